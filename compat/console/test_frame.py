@@ -7,7 +7,7 @@ import pytest
 from harness import TOKENS, Api, Cluster, Console, Refusal, unique
 from playwright.sync_api import Locator, expect
 
-AREAS = ["Overview", "Cores", "Requests", "Topics", "Schemas", "Groups", "Transactions", "Mirrors", "Security"]
+AREAS = ["Overview", "Cores", "Requests", "Topics", "Schemas", "Tables", "Groups", "Transactions", "Mirrors", "Security"]
 Open = Callable[..., Console]
 Start = Callable[..., Cluster]
 

@@ -126,6 +126,8 @@ def check_http(plane: ControlPlane) -> None:
     objects = render(plane, "ailurus", ACCEPTED["ailurus"] | {"networkPolicy": {}})
     assert [port["port"] for port in of_kind(objects, "Service")[0]["spec"]["ports"]] == [9092, 9644, 18081]
     assert {"ports": [{"port": 9092}, {"port": 18081}]} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
+    objects = render(plane, "a", {"iceberg": {"enabled": True}, "config": {"iceberg.storage.url": "file:///lake"}})
+    assert {"ports": [{"port": 9092}, {"port": 8181}]} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
     objects = render(plane, "a", {"config": ACCEPTED["ailurus"]["config"], "tls": ISSUER})
     assert "18081" not in str(of_kind(objects, "NetworkPolicy")), "a port without TLS must stay closed"
     objects = render(plane, "a", ACCEPTED["everything"])
@@ -161,7 +163,7 @@ def check_reused_values(plane: ControlPlane) -> None:
     older = plane.folder / "older"
     shutil.copytree(CHART, older)
     values = yaml.safe_load((CHART / "values.yaml").read_text())
-    for name in ("registry", "proxy", "console", "serviceAccount", "jobs", "affinity"):
+    for name in ("registry", "proxy", "iceberg", "console", "serviceAccount", "jobs", "affinity"):
         del values[name]
     del values["networkPolicy"]["ingressFrom"]
     (older / "values.yaml").write_text(yaml.safe_dump(values))

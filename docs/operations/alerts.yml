@@ -153,6 +153,36 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: the mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source"
+      - alert: AilurusTableStopped
+        # The series of a table move with the leader of its first partition.
+        expr: max without (instance, pod) (ailurus_table_stopped) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The table of {{ $labels.topic }} has stopped; see ailurus table describe"
+      - alert: AilurusTableWaiting
+        expr: max without (instance, pod) (ailurus_table_waiting) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The table of {{ $labels.topic }} waits for its catalog, its store or the registry; see ailurus table describe"
+      - alert: AilurusTableBehind
+        # This is twice the highest iceberg.target.lag.ms.
+        expr: max without (instance, pod) (ailurus_table_lag_seconds unless ailurus_table_backfilling == 1) > 1800
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The table of {{ $labels.topic }} is {{ $value | humanizeDuration }} behind its topic; see ailurus table describe"
+      - alert: AilurusTableRejectsRecords
+        expr: max without (instance, pod) (delta(ailurus_table_rejected_records[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The table of {{ $labels.topic }} rejects records that cannot be decoded; see ailurus table describe"
+      - alert: AilurusTableMissesRecords
+        expr: max without (instance, pod) (delta(ailurus_table_missed_records[1h])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The table of {{ $labels.topic }} lacks records that the topic has deleted; see ailurus table describe"
       - alert: AilurusUpgradeNotFinalized
         expr: ailurus_format_level_supported > ailurus_format_level
         for: 14d

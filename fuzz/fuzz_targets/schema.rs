@@ -20,6 +20,7 @@ libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     if schema.decode(rest, JsonStyle::Tagged).is_ok() {
         schema.check(rest).expect("a payload that can be decoded is valid");
     }
+    _ = schema.typed(rest).map(|typed| typed.decode(rest).is_ok());
     if let Some(payload) = str::from_utf8(rest).ok().and_then(|json| schema.encode(json, None).ok()) {
         _ = schema.decode(&payload, JsonStyle::Plain);
     }

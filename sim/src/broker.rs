@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
-use ailurus_broker::{Broker, BrokerOptions, StartError};
+use ailurus_broker::{Broker, BrokerOptions, ServiceRow, StartError};
 use ailurus_cluster::{ClientLimits, ClusterShard, ReplicationConfig, Rescue, node};
 use ailurus_model::FormatLevel;
 use ailurus_record::{Batches, Limits, records};
@@ -59,6 +59,17 @@ pub struct Arguments {
     pub has_store: bool,
     /// Whether a [`monitor::Monitor`] watches the machine.
     pub is_monitored: bool,
+    /// The service for Iceberg tables. Other runs lack it, so that it changes none of their seeds.
+    pub tables: Option<TablesService>,
+}
+
+/// The service for Iceberg tables, with simulated effects.
+#[derive(Clone, Debug)]
+pub struct TablesService {
+    /// The settings that switch the service on.
+    pub settings: Vec<(&'static str, &'static str)>,
+    /// Returns the row of the service.
+    pub row: fn() -> ServiceRow,
 }
 
 /// Runs a broker until it is told to stop.
@@ -139,7 +150,7 @@ fn options(arguments: &Arguments) -> BrokerOptions {
     let tiering =
         TieringOptions { store: ObjectStore::simulated(), sizes: ObjectSizes::tiny(), cache_bytes: 256 << 10 };
     let tiering = arguments.has_store.then(|| ailurus_tiering::opener(tiering));
-    BrokerOptions::simulated(settings(arguments), move |options| {
+    let mut options = BrokerOptions::simulated(settings(arguments), move |options| {
         options.tiering = tiering.clone();
         options.storage = StorageConfig::tiny(DATA_DIR);
         options.release.levels = FormatLevel::FIRST..=level_max;
@@ -151,11 +162,14 @@ fn options(arguments: &Arguments) -> BrokerOptions {
             (storage.housekeeping_interval, storage.clean_interval) = (BACKGROUND_INTERVAL, BACKGROUND_INTERVAL);
             storage.drain_idle = 5 * BACKGROUND_INTERVAL;
         }
-    })
+    });
+    options.services.retain(|row| row.name != "iceberg");
+    options.services.extend(arguments.tables.as_ref().map(|tables| (tables.row)()));
+    options
 }
 
 /// Returns settings for a small broker whose groups rebalance quickly.
-fn settings(Arguments { addr, direct, seeds, has_store, .. }: &Arguments) -> BrokerSettings {
+fn settings(Arguments { addr, direct, seeds, has_store, tables, .. }: &Arguments) -> BrokerSettings {
     let mut settings = BrokerSettings::default();
     let mut set = |name: &str, value: &str| settings.set(Layer::Flags, name, value).expect("a valid setting");
     set("log.dirs", DATA_DIR);
@@ -167,6 +181,7 @@ fn settings(Arguments { addr, direct, seeds, has_store, .. }: &Arguments) -> Bro
         set("cluster.seeds", &seeds.iter().map(cluster_addr).collect::<Vec<_>>().join(","));
     }
     STORE_SETTINGS.iter().filter(|_| *has_store).for_each(|(name, value)| set(name, value));
+    tables.iter().flat_map(|tables| &tables.settings).for_each(|(name, value)| set(name, value));
     // A delay hides some deletions that come too early, so a broker that runs alone has none.
     set("log.remote.delete.delay.ms", if seeds.is_some() { "1000" } else { "0" });
     set("group.initial.rebalance.delay.ms", "100");

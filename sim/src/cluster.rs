@@ -12,7 +12,7 @@ use ailurus_rt::sim::{DiskFaults, MachineConfig, MachineId, Outcome, ProcessHand
 use ailurus_rt::{Fatal, Instant, Sharded};
 
 use crate::actor::{Context, admin, member, operator, processor, producer, reader, registrar, tierer, trimmer};
-use crate::broker::{self, Arguments, AuditRequest, BrokerProcess};
+use crate::broker::{self, Arguments, AuditRequest, BrokerProcess, TablesService};
 use crate::history::History;
 use crate::monitor::Monitor;
 use crate::scenario::{BrokerPlan, ClusterPlan, TopicKind};
@@ -211,6 +211,11 @@ impl Cluster {
         cluster
     }
 
+    /// Gives each broker the service for tables, from its next start on.
+    pub fn add_tables(&mut self, service: &TablesService) {
+        self.brokers.iter_mut().for_each(|broker| broker.arguments.tables = Some(service.clone()));
+    }
+
     fn addresses(&self) -> Vec<IpAddr> {
         self.brokers.iter().map(|broker| broker.arguments.addr.ip()).collect()
     }
@@ -268,6 +273,7 @@ impl Cluster {
                 level_max: plan.level_max,
                 has_store: self.plan.store.is_some(),
                 is_monitored: true,
+                tables: None,
             },
             audit: Rc::default(),
             process: None,

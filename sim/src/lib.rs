@@ -14,19 +14,21 @@
 //! [upgraded](upgrade). In a quarter of the others, topics are [tiered](tiering).
 //!
 //! Separate runs [overload] the CPUs of the brokers, count the traffic of a [large] cluster, let
-//! one cluster [mirror] another, let an operator make [mistakes], and test the dead letters and
-//! the tasks of [groups].
+//! one cluster [mirror] another, let an operator make [mistakes], test the dead letters and the
+//! tasks of [groups], and compare Iceberg [tables] with their topics.
 //!
 //! Invariants:
 //! - Two runs with the same seed perform the same steps.
 //! - A violation is a bug of a broker, or of the simulation. It is never expected.
 
 pub mod actor;
+mod attempt;
 pub mod broker;
 pub mod check;
 pub mod cluster;
 pub mod convergence;
 pub mod draw;
+pub mod events;
 pub mod example;
 pub mod faults;
 pub mod groups;
@@ -39,6 +41,7 @@ pub mod overload;
 pub mod planted;
 pub mod run;
 pub mod scenario;
+pub mod tables;
 pub mod tiering;
 pub mod timeline;
 pub mod upgrade;

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use ailurus_sim::Report;
+use ailurus_sim::events::EventCounts;
 use ailurus_sim::scenario::Scenario;
 use clap::Parser;
 
@@ -58,6 +59,9 @@ struct Options {
     /// Run a share group with a dead-letter queue, and a streams group.
     #[arg(long, conflicts_with_all = ["large", "mirror", "mistakes", "tiered"])]
     groups: bool,
+    /// Run topics with Iceberg tables, and count the faults and the work that they have had.
+    #[arg(long, conflicts_with_all = ["large", "mirror", "mistakes", "tiered", "groups"])]
+    tables: bool,
     /// Number of threads. The default is the number of CPU cores.
     #[arg(long)]
     threads: Option<usize>,
@@ -70,6 +74,7 @@ impl Options {
             Options { mirror: true, .. } => ailurus_sim::mirror::run(seed, bug),
             Options { mistakes: true, .. } => ailurus_sim::mistakes::run(seed, bug),
             Options { groups: true, .. } => ailurus_sim::groups::run(seed, bug),
+            Options { tables: true, .. } => ailurus_sim::tables::run(seed, bug),
             _ => ailurus_sim::run_scenario(self.scenario(seed), bug),
         }
     }
@@ -86,6 +91,7 @@ impl Options {
             (self.mistakes, "--mistakes"),
             (self.tiered, "--tiered"),
             (self.groups, "--groups"),
+            (self.tables, "--tables"),
         ];
         kinds.into_iter().find_map(|(is_chosen, flag)| is_chosen.then_some(flag))
     }
@@ -114,6 +120,9 @@ fn replay(options: &Options, seed: u64, bug: Option<&'static str>) -> ExitCode {
         println!("{:?}", ailurus_sim::mirror::MirrorRunPlan::draw(seed));
     } else if options.groups {
         println!("{}", ailurus_sim::groups::scenario(seed));
+    } else if options.tables {
+        let plan = ailurus_sim::tables::TablesRunPlan::draw(seed);
+        println!("{plan:?}\n{}", plan.scenario());
     } else if !options.mistakes {
         println!("{}", options.scenario(seed));
     }
@@ -153,6 +162,7 @@ struct Totals {
     committed: AtomicUsize,
     disks_lost: AtomicUsize,
     decommissions: AtomicUsize,
+    events: Mutex<EventCounts>,
     failed: Mutex<Vec<u64>>,
 }
 
@@ -215,6 +225,7 @@ fn try_seed(options: &Options, seed: u64, bug: Option<&'static str>, totals: &To
         Ok((report, _)) => verdict(report),
     };
     if let Ok((report, _)) = &outcome {
+        totals.events.lock().unwrap_or_else(std::sync::PoisonError::into_inner).merge(&report.events);
         totals.steps.fetch_add(report.steps, Ordering::Relaxed);
         totals.disks_lost.fetch_add(report.disks_lost, Ordering::Relaxed);
         totals.decommissions.fetch_add(report.decommissions, Ordering::Relaxed);
@@ -229,6 +240,10 @@ fn try_seed(options: &Options, seed: u64, bug: Option<&'static str>, totals: &To
 }
 
 fn conclude(options: &Options, first: u64, took: Duration, totals: Totals) -> ExitCode {
+    if options.tables {
+        let events = totals.events.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner);
+        events.iter().for_each(|(event, count)| println!("{count:>8} {event}"));
+    }
     let runs = totals.runs.into_inner();
     let per = |count: f64, unit: f64| count / took.as_secs_f64() * unit;
     println!(

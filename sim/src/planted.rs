@@ -83,3 +83,13 @@ pub const MIRROR_EXPIRY_BUGS: [(&str, u64); 2] = [("miss a marker in a gap", 100
 /// Like [`BUGS`], for a dead-letter queue and a streams group in the runs of [`crate::groups`].
 pub const GROUP_BUGS: [(&str, u64); 2] =
     [("archive a dead letter whose copy has failed", 10), ("give a task away before it is revoked", 10)];
+
+/// Like [`BUGS`], for the runs of [`crate::tables`].
+pub const TABLE_BUGS: [(&str, u64); 6] = [
+    ("translate aborted records", 3),
+    ("release records before their table has them", 30),
+    ("keep the offsets after a rollback", 30),
+    ("forget the offsets of expired snapshots", 20),
+    ("sweep delete files", 10),
+    ("lose the deletes that arrive during a merge", 40),
+];

@@ -10,6 +10,7 @@ use crate::actor::{auditor, registrar};
 use crate::check::{self, Subject};
 use crate::cluster::Cluster;
 use crate::draw::Draw;
+use crate::events::EventCounts;
 use crate::faults::{Break, Fault, Faults, Kind, Others};
 use crate::history::{Answer, End};
 use crate::scenario::Scenario;
@@ -69,6 +70,8 @@ pub struct Report {
     pub disks_lost: usize,
     /// Number of brokers that were decommissioned.
     pub decommissions: usize,
+    /// The faults of brokers by their kinds, and the events that the kind of run counts.
+    pub events: EventCounts,
 }
 
 /// Performs the run of a seed.
@@ -112,7 +115,7 @@ pub(crate) fn run_stage(
     let start = world.now();
     let clusters = (0..).zip(&scenario.clusters).map(|(place, plan)| Cluster::new(&mut world, place, plan.clone()));
     let clusters = clusters.collect();
-    let mut stage = Stage { world, clusters, faults: 0 };
+    let mut stage = Stage { world, clusters, faults: 0, events: EventCounts::default() };
     let violations = perform(&mut stage, &scenario);
     let fingerprint = Fingerprint {
         trace: stage.world.trace_hash(),
@@ -131,6 +134,7 @@ pub(crate) fn run_stage(
         stored,
         committed: stage.clusters.iter().map(committed).sum(),
         faults: stage.faults,
+        events: std::mem::take(&mut stage.events),
         scenario,
     }
 }
@@ -150,6 +154,7 @@ pub(crate) struct Stage {
     pub(crate) world: World,
     pub(crate) clusters: Vec<Cluster>,
     pub(crate) faults: usize,
+    pub(crate) events: EventCounts,
 }
 
 impl Stage {
@@ -328,6 +333,7 @@ impl Stage {
     /// Causes a fault.
     fn inject(&mut self, kind: Kind, draw: &Draw, pace: u32) {
         self.faults += 1;
+        self.events.add(&format!("fault: {kind:?}"), 1);
         let world = &mut self.world;
         let cluster = draw.below(self.clusters.len() as u64) as usize;
         let cluster = &mut self.clusters[cluster];

@@ -7,10 +7,10 @@ use ailurus_rt::sim::{DiskFaults, NetworkFaults};
 use ailurus_sim::mirror::{self, MirrorEnding, MirrorRunPlan, SourceMishap};
 use ailurus_sim::planted::{
     BUGS, CLUSTER_BUGS, GROUP_BUGS, MIRROR_BUGS, MIRROR_EXPIRY_BUGS, MISTAKE_BUGS, OVERLOAD_BUGS, REGISTRY_BUGS,
-    TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
+    TABLE_BUGS, TIERED_TRANSACTION_BUGS, TIERING_BUGS, TRANSACTION_BUGS, UPGRADE_BUGS,
 };
 use ailurus_sim::scenario::{FaultPlan, Scenario};
-use ailurus_sim::{Report, groups, mistakes, overload, run_scenario};
+use ailurus_sim::{Report, groups, mistakes, overload, run_scenario, tables};
 
 #[test]
 fn every_planted_bug_of_a_broker_is_found() {
@@ -69,6 +69,11 @@ fn every_planted_bug_of_mirrors_with_expiring_records_is_found() {
 #[test]
 fn every_planted_bug_of_groups_is_found() {
     find_with(&GROUP_BUGS, groups::run);
+}
+
+#[test]
+fn every_planted_bug_of_tables_is_found() {
+    find_with(&TABLE_BUGS, tables::run);
 }
 
 /// Returns a cheap plan with two single brokers, whose source loses records in every second seed.

@@ -1,7 +1,8 @@
 //! A few seeds of the simulator. `cargo xtask sim` runs many more.
 
 use ailurus_rt::sim::seeds;
-use ailurus_sim::{Report, groups, mirror, overload, run};
+use ailurus_sim::events::EventCounts;
+use ailurus_sim::{Report, groups, mirror, overload, run, tables};
 
 #[test]
 fn clients_lose_nothing_and_each_seed_is_repeatable() {
@@ -45,5 +46,20 @@ fn groups_lose_no_dead_letter_and_run_no_task_twice() {
         let Report { violations, fingerprint, faults, .. } = groups::run(seed, None);
         assert!(violations.is_empty() && faults > 0, "seed {seed}: {violations:#?}");
         assert!(seed % 3 > 0 || groups::run(seed, None).fingerprint == fingerprint, "seed {seed}: two runs differ");
+    }
+}
+
+#[test]
+fn tables_equal_their_topics_and_each_seed_is_repeatable() {
+    let mut all = EventCounts::default();
+    for seed in seeds(16) {
+        let Report { violations, fingerprint, events, .. } = tables::run(seed, None);
+        assert!(violations.is_empty(), "seed {seed}: {violations:#?}");
+        assert!(seed % 5 > 0 || tables::run(seed, None).fingerprint == fingerprint, "seed {seed}: two runs differ");
+        all.merge(&events);
+    }
+    let work = ["(replace)", "manifests merged", "swept", "evolved", "position deletes", "converted", "backfill"];
+    for part in work.into_iter().chain(["Kill", "moved", "change lost", "late change", "rewrite", "rollback"]) {
+        assert!(all.iter().any(|(event, count)| event.contains(part) && count > 0), "no event has `{part}`: {all:#?}");
     }
 }

@@ -256,6 +256,27 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "tables",
+        about: "four engines read from Iceberg tables what a consumer reads, after ten kills and a backfill",
+        command: "compat/run --full tables",
+        minutes_max: 30,
+        summary: last_line,
+    },
+    Step {
+        name: "tables-debezium",
+        about: "Debezium copies PostgreSQL to compacted topics, whose tables equal the database's, also after kills",
+        command: "compat/run tables-debezium",
+        minutes_max: 30,
+        summary: last_line,
+    },
+    Step {
+        name: "tables-catalogs",
+        about: "tables in both kinds of catalogs, with logins, lost replies, a rescue, and Spark as maintainer",
+        command: "compat/run tables-catalogs",
+        minutes_max: 30,
+        summary: last_line,
+    },
+    Step {
         name: "balance",
         about: "200 times, brokers and shards come and go under real clients",
         command: "compat/run --full balance",
@@ -333,6 +354,13 @@ const STEPS: &[Step] = &[
         summary: last_line,
     },
     Step {
+        name: "sim-tables",
+        about: "1,000 seeds of simulated Iceberg tables with kills, lost replies and another engine; the rows equal the committed records",
+        command: "cargo xtask sim --tables --first 0 --count 1000",
+        minutes_max: 60,
+        summary: last_line,
+    },
+    Step {
         name: "sim-mirrors",
         about: "1,000 seeds of two simulated clusters of which one mirrors the other; no property is violated",
         command: "cargo xtask sim --mirror --first 0 --count 1000",
@@ -357,7 +385,7 @@ const STEPS: &[Step] = &[
         name: "fuzz",
         about: "each fuzz target for ten minutes",
         command: "fuzz/smoke 600",
-        minutes_max: 60,
+        minutes_max: 100,
         summary: fuzzed,
     },
 ];
@@ -536,7 +564,7 @@ mod tests {
         let output = "stat::number_of_executed_units: 5\n==1== ERROR: libFuzzer: deadly signal\n";
         assert_eq!(result(fuzz, Some(0), output), "5 executions, no finding");
         assert_eq!(result(fuzz, Some(1), output), "**failed**");
-        assert_eq!(result(fuzz, Some(124), output), "**failed**: it was not done after 60 min");
+        assert_eq!(result(fuzz, Some(124), output), "**failed**: it was not done after 100 min");
         assert_eq!(result(fuzz, None, output), "**failed**");
     }
 

@@ -27,6 +27,7 @@ type options struct {
 	records   int
 	window    time.Duration
 	perSecond int
+	nextValue func() []byte
 }
 
 func main() {
@@ -64,7 +65,12 @@ func parse(arguments []string) (with options, err error) {
 	flags.IntVar(&with.records, "records", 0, "write, read: the number of records")
 	flags.DurationVar(&with.window, "window", time.Second, "latency, storm: the measured time")
 	flags.IntVar(&with.perSecond, "rate", 0, "latency, storm: records or connections per second")
-	if err = flags.Parse(arguments); err == nil && *ca != "" {
+	values := flags.String("values", "", "write, latency: a file with values, one after the other")
+	size := flags.Int("size", len(value), "the size of each value in that file")
+	if err = flags.Parse(arguments); err == nil {
+		with.nextValue, err = valuesFrom(*values, *size)
+	}
+	if err == nil && *ca != "" {
 		with.tls, err = trusting(*ca, with.broker)
 	}
 	return with, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +12,20 @@ import (
 )
 
 var value = bytes.Repeat([]byte{7}, 1000)
+
+// valuesFrom returns a function that cycles through the values of `size` bytes in a file. Without a
+// file, all values are equal.
+func valuesFrom(file string, size int) (func() []byte, error) {
+	if file == "" {
+		return func() []byte { return value }, nil
+	}
+	all, err := os.ReadFile(file)
+	start := 0
+	return func() []byte {
+		start = (start + size) % len(all)
+		return all[start : start+size]
+	}, err
+}
 
 // connect returns a client whose producer is idempotent and waits for all replicas.
 func connect(with options, more ...kgo.Opt) (*kgo.Client, error) {
@@ -34,7 +49,7 @@ func write(within context.Context, with options) (any, error) {
 	var first kgo.FirstErrPromise
 	start := time.Now()
 	for range with.records {
-		client.Produce(within, &kgo.Record{Value: value}, first.Promise())
+		client.Produce(within, &kgo.Record{Value: with.nextValue()}, first.Promise())
 	}
 	err = first.Err()
 	return time.Since(start).Seconds(), err
@@ -66,7 +81,7 @@ func latency(within context.Context, with options) (any, error) {
 	}
 	defer client.Close()
 	// The first record also connects and gets the producer id, and is not measured.
-	if err := client.ProduceSync(within, &kgo.Record{Value: value}).FirstErr(); err != nil {
+	if err := client.ProduceSync(within, &kgo.Record{Value: with.nextValue()}).FirstErr(); err != nil {
 		return nil, err
 	}
 	// Records are due whether or not earlier ones are acknowledged, so that a stall counts for all
@@ -75,7 +90,7 @@ func latency(within context.Context, with options) (any, error) {
 	var failure error
 	paced(with, func() {
 		begun := time.Now()
-		client.Produce(within, &kgo.Record{Value: value}, func(_ *kgo.Record, err error) {
+		client.Produce(within, &kgo.Record{Value: with.nextValue()}, func(_ *kgo.Record, err error) {
 			seconds, failure = append(seconds, time.Since(begun).Seconds()), cmp.Or(failure, err)
 		})
 	})

@@ -67,8 +67,16 @@ impl Broker {
     /// for a controller, however long that takes.
     pub fn start(options: BrokerOptions) -> rt::LocalBoxFuture<Result<Broker, StartError>> {
         Box::pin(async move {
-            let Prepared { cluster_options, listeners, admin, mut rest, mut spans, cluster_ip, certificates } =
-                prepare(&options, Rescue::No).await?;
+            let Prepared {
+                cluster_options,
+                listeners,
+                admin,
+                mut rest,
+                mut spans,
+                cluster_ip,
+                certificates,
+                table_store,
+            } = prepare(&options, Rescue::No).await?;
             let (config, data_dir) = (&options.config, cluster_options.storage.dir.clone());
             let cluster = node::start(cluster_options).await?;
             let checked = check_cluster(&options, &cluster.local());
@@ -85,7 +93,11 @@ impl Broker {
             }
             let companion = options.companion.map(|task| rt::spawn(rt::TaskClass::Admin, task(cluster.local())));
             let transactions = Transactions::start(groups).await;
-            let services = services::start(&options.services, BrokerCore { cluster, groups }).await;
+            let services = services::start(&options.services, BrokerCore { cluster, groups }, table_store).await;
+            #[cfg(feature = "iceberg")]
+            if let Some((tables, address)) = services.find().zip(rest.local_addr(HttpListener::Iceberg)) {
+                ailurus_tables::Tables::set_listener(*tables, address).await;
+            }
             let parts = KafkaParts { groups, transactions, audit: AuditLog::start(cluster).await };
             let control = ailurus_kafka_control::handle;
             let kafka =
@@ -200,6 +212,11 @@ impl Broker {
     /// Returns the address of the HTTP proxy, if it is on.
     pub fn proxy_addr(&self) -> Option<SocketAddr> {
         self.rest.local_addr(HttpListener::Proxy)
+    }
+
+    /// Returns the address of the catalog of Iceberg tables, if it is on.
+    pub fn iceberg_addr(&self) -> Option<SocketAddr> {
+        self.rest.local_addr(HttpListener::Iceberg)
     }
 
     /// Returns the address on which the broker listens for other brokers.

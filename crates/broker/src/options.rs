@@ -20,6 +20,9 @@ use crate::services::{self, ServiceRow};
 /// The memory in bytes of a broker on a simulated machine. It is so large that it limits nothing.
 const SIMULATED_MEMORY_BYTES: u64 = 64 << 30;
 
+/// The most threads that work for tables. A pool has fewer than 64 threads.
+const TABLE_THREADS_MAX: u64 = 63;
+
 /// A function that creates the task of [`BrokerOptions::companion`].
 type Companion = fn(Rc<ClusterShard>) -> rt::LocalBoxFuture<()>;
 
@@ -82,6 +85,7 @@ impl BrokerOptions {
         let mut options = BrokerOptions::with_memory(settings, Mode::Production, memory);
         (options.config.admin_listener, options.config.remote_storage_url) = (None, None);
         (options.config.registry_listener, options.config.proxy_listener) = (None, None);
+        (options.config.iceberg_listener, options.config.iceberg_storage_url) = (None, None);
         BrokerOptions { adjust: Arc::new(adjust), ..options }
     }
 
@@ -105,17 +109,24 @@ impl BrokerOptions {
         self.services.iter().any(|row| row.name == name)
     }
 
-    /// Returns the addresses of the listeners of the registry and the proxy, as far as they are on.
+    /// Returns the addresses of the HTTP listeners for applications, as far as they are on.
     pub(crate) fn rest_listeners(&self) -> Vec<(HttpListener, &str)> {
-        let BrokerConfig { registry_listener, proxy_listener, .. } = &self.config;
-        let all = [(HttpListener::Registry, registry_listener), (HttpListener::Proxy, proxy_listener)];
+        let BrokerConfig { registry_listener, proxy_listener, iceberg_listener, .. } = &self.config;
+        let all = [
+            (HttpListener::Registry, registry_listener),
+            (HttpListener::Proxy, proxy_listener),
+            (HttpListener::Iceberg, iceberg_listener),
+        ];
         all.into_iter().filter_map(|(kind, addr)| Some((kind, addr.as_deref()?))).collect()
     }
 
     /// Returns the configuration of the runtime on which the broker is to start.
     pub fn runtime(&self) -> rt::RuntimeConfig {
         let BrokerOptions { config, memory, .. } = self;
+        // Each shard encodes on one thread at a time.
+        let for_tables = config.iceberg_storage_url.as_ref().map_or(0, |_| memory.shards().min(TABLE_THREADS_MAX));
         rt::RuntimeConfig {
+            background_threads: for_tables as usize,
             shards: memory.shards() as usize,
             backend: match config.io_backend {
                 IoBackend::Auto => rt::Backend::Auto,

@@ -44,6 +44,7 @@ pub struct Prepared {
     pub(crate) spans: SpanExport,
     pub(crate) cluster_ip: IpAddr,
     pub(crate) certificates: Certificates,
+    pub(crate) table_store: Option<rt::ObjectStore>,
 }
 
 /// Reserves the ports, so that a wrong or used address is reported before the data directory is
@@ -74,6 +75,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         let files = ailurus_kafka::audit::files::check(config).await;
         files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
         let tiering = store::open(config).await?;
+        let table_store = store::open_for_tables(config).await?;
         let data_dir = data_dir::create(config).await?;
         let mut cluster_options = ClusterOptions {
             settings: Arc::new(settings),
@@ -86,7 +88,7 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
             endpoints: registration(&listeners, config.shard_direct),
         };
         (options.adjust)(&mut cluster_options);
-        Ok(Prepared { cluster_options, listeners, admin, rest, spans, cluster_ip, certificates })
+        Ok(Prepared { cluster_options, listeners, admin, rest, spans, cluster_ip, certificates, table_store })
     })
 }
 

@@ -10,7 +10,7 @@ use crate::commands::cluster::balance;
 use crate::commands::start::redpanda::RedpandaStart;
 use crate::commands::{
     acl, apply, bundle, cluster, config, consume, doctor, group, kubernetes, log_level, mirror, pages, partition,
-    probe, produce, profile, quota, role, schema, security, start, storage, token, topic, transaction, user,
+    probe, produce, profile, quota, role, schema, security, start, storage, table, token, topic, transaction, user,
 };
 use crate::habits;
 use crate::output::report::tell;
@@ -144,6 +144,9 @@ pub(crate) enum CliCommand {
     /// Move in from another cluster, or keep a copy of it, with all offsets.
     #[command(subcommand, visible_alias = "mirrors", arg_required_else_help = true)]
     Mirror(Box<mirror::MirrorCommand>),
+    /// Show the Iceberg tables of topics, connect readers to them, and repair them.
+    #[command(subcommand, visible_alias = "tables", arg_required_else_help = true)]
+    Table(table::TableCommand),
     /// Explain why a partition moves or stays.
     #[command(subcommand, arg_required_else_help = true)]
     Explain(balance::Explain),

@@ -54,6 +54,7 @@ pub fn run() -> ExitCode {
         CliCommand::Cluster(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Storage(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Mirror(verb) => session::run(global, async move |session| verb.run(&session).await),
+        CliCommand::Table(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Explain(verb) => session::run(global, async move |session| verb.run(&session).await),
         CliCommand::Config(Config::Check(check)) => check.run(report::Output::new(global.format)),
         CliCommand::Config(verb) => session::run(global, async move |session| verb.run(&session).await),

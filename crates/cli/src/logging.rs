@@ -31,6 +31,7 @@ const CRATES: &[&str] = &[
     "ailurus_rt",
     "ailurus_stm",
     "ailurus_storage",
+    "ailurus_tables",
     "ailurus_tiering",
 ];
 

@@ -38,7 +38,7 @@ mod transport;
 
 pub use admin::dry_run::Rights;
 pub use admin::registry::RegistryResponse;
-pub use bearer::{AllowedHosts, BearerEffects, BearerSupply};
+pub use bearer::{AllowedHosts, BearerEffects, BearerSupply, aws_keys};
 pub use client::{Client, ClientConfig, ConnectionChange, Target};
 pub use connection::AdmitResponse;
 pub use consumer::batches::{AbortFilter, FetchedBatch, FetchedBatches};

@@ -53,5 +53,7 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
 /// The internal topic that stores the state of transactions.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+/// The internal topic that stores the built-in catalog of Iceberg tables.
+pub const CATALOG_TOPIC: &str = "__ailurus_tables";
 /// The topic of the schema registry: that of the brokers, or an outside one.
 pub const SCHEMAS_TOPIC: &str = "_schemas";

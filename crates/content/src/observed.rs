@@ -9,8 +9,14 @@ use ailurus_settings::Texts;
 use crate::model::{ContentKind, LimitedClients, MirrorContent, SchemaContent};
 
 /// The topics in which brokers keep their own state. Not all brokers mark them as internal.
-const BROKERS_TOPICS: [&str; 5] =
-    ["__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__audit_log"];
+const BROKERS_TOPICS: [&str; 6] = [
+    "__consumer_offsets",
+    "__transaction_state",
+    "__share_group_state",
+    "__cluster_metadata",
+    "__audit_log",
+    "__ailurus_tables",
+];
 pub(crate) const SCHEMAS_TOPIC: &str = "_schemas";
 
 /// The setting with which Ailurus changes the number of a topic's replicas.

@@ -135,7 +135,7 @@ impl Get {
         within(TIME_MAX, answer).await
     }
 
-    async fn connect(&self, tls: Option<Arc<ClientConfig>>) -> Result<HttpConnection, AnyCause> {
+    pub(crate) async fn connect(&self, tls: Option<Arc<ClientConfig>>) -> Result<HttpConnection, AnyCause> {
         let origin = HttpOrigin::of(&self.url.parse()?).ok_or("the URL has no host")?;
         let tls = || tls.clone().map_or_else(|| document_tls(self.trusted.clone()), Ok);
         let rules = ConnectRules { address_time_max: None, unsent_bytes_max: None, tls: &tls, explain };
@@ -157,7 +157,7 @@ impl Get {
     }
 }
 
-async fn exchange(
+pub(crate) async fn exchange(
     connection: &mut HttpConnection,
     request: Request<Full<Bytes>>,
     bytes_max: usize,

@@ -12,9 +12,11 @@
 //! | `trust` | the certificates that are accepted |
 //! | `pool` | idle connections |
 //! | `document` | small documents, for key sets, spans and the command line |
+//! | `agent` | requests side by side, for Iceberg catalogs |
 //! | `issuer` | requests for tokens |
 //! | `headers` | headers from a setting |
 
+mod agent;
 mod connection;
 mod document;
 mod headers;
@@ -23,6 +25,7 @@ mod pool;
 mod progress;
 mod trust;
 
+pub use agent::HttpAgent;
 pub use connection::{ConnectRules, HttpConnection, HttpOrigin};
 pub use document::{Document, Get, GetError, HttpSession, download};
 pub use headers::SessionHeaders;

@@ -19,6 +19,8 @@ pub enum HttpListener {
     Registry,
     /// The HTTP proxy.
     Proxy,
+    /// The catalog of Iceberg tables.
+    Iceberg,
 }
 
 impl HttpListener {
@@ -28,6 +30,7 @@ impl HttpListener {
             HttpListener::Admin => "admin",
             HttpListener::Registry => "registry",
             HttpListener::Proxy => "proxy",
+            HttpListener::Iceberg => "iceberg",
         }
     }
 
@@ -37,6 +40,7 @@ impl HttpListener {
             HttpListener::Admin => 9644,
             HttpListener::Registry => 8081,
             HttpListener::Proxy => 8082,
+            HttpListener::Iceberg => 8181,
         }
     }
 }

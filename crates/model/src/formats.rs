@@ -87,6 +87,10 @@ pub enum Format {
     Tier,
     /// The objects from which a cluster is restored.
     Manifest,
+    /// The progress in the snapshots of an Iceberg table.
+    TableProgress,
+    /// The records of the built-in Iceberg catalog.
+    TablePointer,
     /// The objects that say since when other objects are retired.
     Notice,
 }
@@ -113,6 +117,7 @@ impl Format {
             Format::TransactionRecord => &[(FIRST, 1)],
             Format::Connection => &[(FIRST, 2)],
             Format::Tier | Format::Manifest => &[(SECOND, 1)],
+            Format::TableProgress | Format::TablePointer => &[(THIRD, 1)],
             Format::Notice => &[(THIRD, 1)],
         }
     }

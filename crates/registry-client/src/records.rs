@@ -102,14 +102,7 @@ impl SchemaSide {
     pub fn split(self, record: &Record) -> Option<(SchemaKey, Cow<'_, [u8]>)> {
         let bytes = if self == SchemaSide::Key { record.key.as_ref() } else { record.value.as_ref() }?;
         let header = record.headers.iter().filter(|(name, _)| name == self.header()).last().and_then(|it| it.1);
-        let (key, payload) = match header.as_deref().and_then(framing::split) {
-            // For Protobuf, the payload begins in the header.
-            Some((key, indexes)) if !indexes.is_empty() => (key, Cow::Owned([indexes, bytes].concat())),
-            Some((key, _)) => (key, Cow::Borrowed(&bytes[..])),
-            None => framing::split(bytes).map(|(key, payload)| (key, Cow::Borrowed(payload)))?,
-        };
-        // A small number in eight bytes, which is a usual key, begins like the id 0.
-        (!matches!(key, SchemaKey::Id(..=0))).then_some((key, payload))
+        framing::split_with_header(header.as_deref(), bytes)
     }
 }
 

@@ -7,8 +7,10 @@ use ailurus_cluster::ClusterShard;
 use ailurus_model::TopicIdPartition;
 use ailurus_record::{Limits, VerifiedBatch, verify_and_show};
 use ailurus_rt::{self as rt, Lane, LocalBoxFuture, Sharded};
+use ailurus_schema::{Schema, SchemaKey};
 use ailurus_service::routing::{self, LeaderService};
 use ailurus_service::{ForProducer, ValidationFailure};
+use ailurus_settings::TopicConfig;
 use ailurus_stm::StmError;
 use bytes::Bytes;
 
@@ -17,9 +19,10 @@ use crate::api::call::RegistryCall;
 use crate::error::{RegistryError, RegistryRefusal};
 use crate::service::RegistryService;
 use crate::session::{RegistrySession, RegistryUser};
+use crate::validation::accepted::NotAccepted;
 use crate::validation::batch::{self, FirstLook};
 use crate::validation::lookup::{LookupAnswer, SchemaLookup};
-use crate::validation::rules::SchemaRules;
+use crate::validation::rules::{CheckedPart, PartRule, SchemaRules};
 
 /// Longest time for which the batches of a request wait for the registry. It is longer than a
 /// failover usually takes.
@@ -106,6 +109,21 @@ impl SchemaRegistry {
             Box::pin(batch::check(&local.accepted, &ask, rules, &batch, deadline, &ForProducer)).await?;
         }
         Ok(batch)
+    }
+
+    /// Returns the schema with `key` in the context of a topic, or the reason why there is no such
+    /// schema. Returns `None` if the registry does not answer in time.
+    pub fn find(self, config: &TopicConfig, key: SchemaKey) -> LocalBoxFuture<Option<Result<Schema, String>>> {
+        // No subject is checked, so the name of the topic has no effect.
+        let rule = PartRule::new("", CheckedPart::Value, config);
+        Box::pin(async move {
+            let (local, ask) = (self.parts.local(), move |lookup| self.ask_leader(lookup));
+            match rt::timeout(LOOKUP_TIME_MAX, local.accepted.fetch(&ask, &rule, key)).await.ok()? {
+                Ok((schema, _)) => Some(Ok(schema)),
+                Err(NotAccepted::Refused(reason)) => Some(Err(reason)),
+                Err(NotAccepted::Unavailable) => None,
+            }
+        })
     }
 
     fn ask_leader(self, lookup: SchemaLookup) -> LocalBoxFuture<LookupAnswer> {

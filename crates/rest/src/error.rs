@@ -11,6 +11,10 @@ use serde_json::json;
 /// Characters of a message. Messages quote input, which may be as large as a body.
 const MESSAGE_CHARS_MAX: usize = 1000;
 
+/// The codes for an unknown table and an unknown namespace of the catalog.
+pub(crate) const NO_TABLE: i32 = 40490;
+pub(crate) const NO_NAMESPACE: i32 = 40491;
+
 /// A request that was not carried out, or whose outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RestError {
@@ -51,6 +55,20 @@ impl RestError {
 
     pub(crate) fn body(&self) -> Bytes {
         json!({ "error_code": self.code, "message": self.message }).to_string().into()
+    }
+
+    /// Returns the body in the form of Iceberg's API, whose clients decide by the type.
+    pub(crate) fn iceberg_body(&self) -> Bytes {
+        let exception = match (self.status, self.code) {
+            (_, NO_TABLE) => "NoSuchTableException",
+            (_, NO_NAMESPACE) => "NoSuchNamespaceException",
+            (401, _) => "NotAuthorizedException",
+            (403, _) => "ForbiddenException",
+            (404, _) => "NotFoundException",
+            (500.., _) => "ServiceUnavailableException",
+            _ => "BadRequestException",
+        };
+        json!({ "error": { "message": self.message, "type": exception, "code": self.status } }).to_string().into()
     }
 }
 

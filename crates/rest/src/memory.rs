@@ -62,7 +62,7 @@ impl RestLimits {
     pub(crate) fn budgets(&self, listener: HttpListener) -> [ByteBudget; 2] {
         let quarters = match listener {
             _ if self.listeners == 1 => 4,
-            HttpListener::Proxy => 3,
+            HttpListener::Proxy => 4 - (self.listeners - 1),
             _ => 1,
         };
         [self.body_bytes, self.response_bytes].map(|bytes| ByteBudget::new(bytes / 4 * quarters))

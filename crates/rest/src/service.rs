@@ -11,6 +11,7 @@ use ailurus_kafka::relay::Relay;
 use ailurus_rt::{self as rt, LocalBoxFuture, Sharded};
 use ailurus_security::tls::Tls;
 
+use crate::catalog::{CATALOG_CALLS_MAX, CatalogFront};
 use crate::http::caller::Gatekeeper;
 use crate::http::connection::{ListenerState, RestApi};
 use crate::http::counts::ListenerCounts;
@@ -21,7 +22,7 @@ use crate::shard::RestShard;
 
 /// A listener that is to be served.
 pub struct RestListener {
-    /// The registry's listener or the proxy's.
+    /// The API of the listener.
     pub kind: HttpListener,
     /// The socket.
     pub bound: Bound,
@@ -71,6 +72,9 @@ impl RestServer {
                     HttpListener::Registry => {
                         Arc::new(RegistryFront { calls: ShardCalls::new(shards, REGISTRY_CALLS_MAX), responses })
                     }
+                    HttpListener::Iceberg => {
+                        Arc::new(CatalogFront { calls: ShardCalls::new(shards, CATALOG_CALLS_MAX), responses })
+                    }
                     HttpListener::Admin => unreachable!("the admin listener has its own server"),
                 };
                 listener.attach(Gatekeeper::new(listener.kind, listener.addr.ip(), url.as_deref(), shards), api);
@@ -112,7 +116,10 @@ impl RestServer {
 /// Returns the URL at which a reverse proxy offers a listener, without a slash at its end.
 fn advertised_url(kafka: &KafkaShard, kind: HttpListener) -> Option<String> {
     let settings = kafka.cluster().settings();
-    let url =
-        if kind == HttpListener::Proxy { &settings.proxy_advertised_url } else { &settings.registry_advertised_url };
+    let url = match kind {
+        HttpListener::Proxy => &settings.proxy_advertised_url,
+        HttpListener::Iceberg => &settings.iceberg_advertised_url,
+        _ => &settings.registry_advertised_url,
+    };
     url.as_deref().filter(|url| !url.is_empty()).map(|url| url.trim_end_matches('/').to_owned())
 }

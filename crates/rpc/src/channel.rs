@@ -32,11 +32,15 @@ pub enum Channel {
     Mirror,
     /// The pulses of all shards of a broker for the shards of another one.
     Pulses,
+    /// Requests to the committers of Iceberg tables.
+    Tables,
+    /// Requests to the leader of the built-in Iceberg catalog.
+    Catalog,
 }
 
 impl Channel {
     /// All channels, in the order of their numbers in a frame, which begin at 1.
-    pub const ALL: [Channel; 12] = [
+    pub const ALL: [Channel; 14] = [
         Channel::Raft,
         Channel::CatchUp,
         Channel::Controller,
@@ -49,6 +53,8 @@ impl Channel {
         Channel::Proxy,
         Channel::Mirror,
         Channel::Pulses,
+        Channel::Tables,
+        Channel::Catalog,
     ];
 
     /// Returns the task class in which requests are served.
@@ -56,7 +62,7 @@ impl Channel {
         match self {
             Channel::Raft | Channel::Pulses => TaskClass::Raft,
             Channel::CatchUp => TaskClass::Recovery,
-            Channel::Controller | Channel::Mirror => TaskClass::Cluster,
+            Channel::Controller | Channel::Mirror | Channel::Tables | Channel::Catalog => TaskClass::Cluster,
             Channel::Transactions | Channel::Shares | Channel::Audit | Channel::Schemas => TaskClass::Kafka,
             Channel::Relay | Channel::Console | Channel::Proxy => TaskClass::Admin,
         }

@@ -50,6 +50,8 @@ pub struct RuntimeConfig {
     /// operations. One additional thread runs only the operations that producers and replication
     /// wait for.
     pub blocking_threads: usize,
+    /// The most threads for [`crate::run_in_background`]. With 0, it uses those for blocking work.
+    pub background_threads: usize,
     /// Returns the free pages of the global allocator to the operating system. Each shard calls it
     /// whenever it frees its unused buffers, unless it is busy.
     pub trim_allocator: fn(),
@@ -73,6 +75,7 @@ impl Default for RuntimeConfig {
             seed: None,
             stall: Duration::from_millis(25),
             blocking_threads: 4,
+            background_threads: 0,
             trim_allocator: || {},
         }
     }

@@ -78,7 +78,7 @@ pub use reactor::executor::{run, run_contained};
 pub use reactor::pinning::{PinState, pin_state};
 pub use reactor::shard::{shard_count, this_shard};
 pub use stats::{Histogram, ShardStats, stats};
-pub use task::blocking::run_blocking;
+pub use task::blocking::{run_blocking, run_in_background};
 pub use task::boxed::{BorrowingFuture, LocalBoxFuture};
 pub use task::class::TaskClass;
 pub use task::gate::{Closed, Gate, Pass, StopRequest};

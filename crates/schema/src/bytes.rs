@@ -41,6 +41,44 @@ impl<'a> UnreadBytes<'a> {
     }
 }
 
+/// The values that only Avro has.
+impl UnreadBytes<'_> {
+    pub(crate) fn boolean(&mut self) -> Checked<bool> {
+        match self.array()? {
+            [byte @ (0 | 1)] => Ok(byte == 1),
+            [other] => refuse!("a boolean must be 0 or 1, but is {other}"),
+        }
+    }
+
+    pub(crate) fn int(&mut self) -> Checked<i32> {
+        let number = self.zigzag()?;
+        i32::try_from(number).map_err(|_| InputFault::new(format!("{number} is out of range for an int")))
+    }
+
+    pub(crate) fn length(&mut self) -> Checked<u64> {
+        let length = self.zigzag()?;
+        u64::try_from(length).map_err(|_| InputFault::new(format!("the length {length} is negative")))
+    }
+
+    /// Reads the index of one of `count` symbols or branches.
+    pub(crate) fn position(&mut self, count: usize, unit: &str) -> Checked<usize> {
+        let index = self.zigzag()?;
+        match usize::try_from(index) {
+            Ok(position) if position < count => Ok(position),
+            _ => refuse!("the index {index} is out of range for {count} {unit}"),
+        }
+    }
+
+    /// Reads the count of a block of an array or a map. A negative count is followed by a size.
+    pub(crate) fn block(&mut self) -> Checked<u64> {
+        let count = self.zigzag()?;
+        if count < 0 {
+            self.length()?;
+        }
+        Ok(count.unsigned_abs())
+    }
+}
+
 /// Appends a number as [`UnreadBytes::zigzag`] reads it.
 pub(crate) fn push_zigzag(out: &mut Vec<u8>, number: i64) {
     let mut rest = ((number << 1) ^ (number >> 63)) as u64;

@@ -8,6 +8,8 @@
 //! A client may put the prefix into a header instead. For Protobuf, the header then continues with
 //! the message indexes.
 
+use std::borrow::Cow;
+
 /// The header that names the schema of a record's key.
 pub const KEY_HEADER: &str = "__key_schema_id";
 
@@ -34,6 +36,19 @@ pub fn split(bytes: &[u8]) -> Option<(SchemaKey, &[u8])> {
         (&GUID_MARK, rest) => rest.split_first_chunk().map(|(guid, rest)| (SchemaKey::Guid(*guid), rest)),
         _ => None,
     }
+}
+
+/// Returns the schema and the payload of a key or a value. `header` is the value of the record's
+/// last header for that part, and takes precedence over a prefix.
+pub fn split_with_header<'a>(header: Option<&[u8]>, bytes: &'a [u8]) -> Option<(SchemaKey, Cow<'a, [u8]>)> {
+    let (key, payload) = match header.and_then(split) {
+        // For Protobuf, the payload begins in the header.
+        Some((key, indexes)) if !indexes.is_empty() => (key, Cow::Owned([indexes, bytes].concat())),
+        Some((key, _)) => (key, Cow::Borrowed(bytes)),
+        None => split(bytes).map(|(key, payload)| (key, Cow::Borrowed(payload)))?,
+    };
+    // A small number in eight bytes, which is a usual key, begins like the id 0.
+    (!matches!(key, SchemaKey::Id(..=0))).then_some((key, payload))
 }
 
 /// Returns `payload` after the prefix for the schema `id`.

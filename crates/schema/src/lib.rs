@@ -11,7 +11,7 @@
 //! Reading order: `schema` is the interface, and passes each call to `avro`, `protobuf` or `json`.
 //! These share `text` for comments and JSON, `bytes` for binary data, `logical` for decimals and
 //! times, and `comparison` for recursive types. [`framing`] reads the prefix by which a record
-//! names its schema, and `plain` decodes data that has none.
+//! names its schema, and `plain` decodes data that has none. `typed` has values for tables.
 
 mod avro;
 mod budget;
@@ -27,9 +27,11 @@ mod plain;
 mod protobuf;
 mod schema;
 mod text;
+mod typed;
 
 pub use error::{DataError, SchemaError};
 pub use format::{CompatibilityPolicy, JsonStyle, ReferencedText, SchemaFormat, ValueNotation};
 pub use framing::SchemaKey;
 pub use plain::PlainFormat;
-pub use schema::Schema;
+pub use schema::{Schema, TypedSchema};
+pub use typed::{TypedField, TypedKind, TypedValue};

@@ -41,6 +41,15 @@ pub const REASONS_MAX: usize = 20;
 /// The steps of a comparison. A pair of types can be compared for each pair of union branches.
 pub const COMPARISON_STEPS_MAX: usize = 8_000_000;
 
+/// Typed values: the levels of types inside each other. Deeper values are JSON.
+pub const TYPED_LEVELS_MAX: usize = 16;
+
+/// Typed values: the fields on all levels. A schema with more gets fewer levels.
+pub const TYPED_FIELDS_MAX: usize = 5000;
+
+/// Typed values: the values in one record, including absent fields. Each takes 32 bytes.
+pub const TYPED_VALUES_MAX: usize = 1 << 20;
+
 /// Protobuf: the declarations, options and list items in a schema with its references. The
 /// compiler needs about two kilobytes for each.
 pub const DECLARATIONS_MAX: usize = 30_000;

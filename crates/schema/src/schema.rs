@@ -11,6 +11,7 @@ use crate::json::JsonSchema;
 use crate::limits::{NAME_BYTES_MAX, REFERENCES_MAX, TEXT_BYTES_MAX, TOTAL_BYTES_MAX};
 use crate::protobuf::ProtobufSchema;
 use crate::text::JsonTree;
+use crate::typed::{TypedField, TypedValue};
 
 /// A valid schema with everything that it refers to. A clone shares the content.
 ///
@@ -161,6 +162,25 @@ impl Schema {
         .map_err(DataError)
     }
 
+    /// Returns a number for the Protobuf message that `payload` names, or 0 for the other formats.
+    pub fn message_of(&self, payload: &[u8]) -> Result<usize, DataError> {
+        let ParsedSchema::Protobuf(schema) = &self.0 else { return Ok(0) };
+        schema.split_indexes(payload).map(|(id, _)| id).map_err(DataError)
+    }
+
+    /// Returns a decoder for all payloads with the same [message](Schema::message_of) as `payload`.
+    pub fn typed(&self, payload: &[u8]) -> Result<TypedSchema, DataError> {
+        let message = self.message_of(payload)?;
+        let root = contained(|| {
+            Ok(match &self.0 {
+                ParsedSchema::Avro(schema) => schema.typed_root(),
+                ParsedSchema::Protobuf(schema) => schema.typed_root(message),
+                ParsedSchema::Json(schema) => schema.typed_root(),
+            })
+        });
+        Ok(TypedSchema { schema: self.0.clone(), message, root: root.map_err(DataError)? })
+    }
+
     /// Returns the payload for the value in `json`. For Protobuf, `message` names its message, and
     /// the default is the first one. The other formats do not use `message`. Logical types may be
     /// in either notation.
@@ -188,6 +208,30 @@ impl Schema {
 impl fmt::Debug for Schema {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "Schema({}, {})", self.format().name(), excerpt(self.text()))
+    }
+}
+
+/// A decoder of payloads to typed values.
+pub struct TypedSchema {
+    schema: ParsedSchema,
+    message: usize,
+    root: TypedField,
+}
+
+impl TypedSchema {
+    /// Returns the type of the values.
+    pub fn root(&self) -> &TypedField {
+        &self.root
+    }
+
+    /// Returns the value in `payload`.
+    pub fn decode<'a>(&'a self, payload: &'a [u8]) -> Result<TypedValue<'a>, DataError> {
+        contained(|| match &self.schema {
+            ParsedSchema::Avro(schema) => schema.decode_typed(&self.root, payload),
+            ParsedSchema::Protobuf(schema) => schema.decode_typed(self.message, &self.root, payload),
+            ParsedSchema::Json(schema) => schema.decode_typed(&self.root, payload),
+        })
+        .map_err(DataError)
     }
 }
 

@@ -40,6 +40,14 @@ const STORED: &[(&str, FormatLevel)] = &[
     ("producer.id.principal.binding.enable", FormatLevel::THIRD),
     ("slow.request.threshold.ms", FormatLevel::THIRD),
     ("slow.request.sample.interval", FormatLevel::THIRD),
+    ("iceberg.mode", FormatLevel::THIRD),
+    ("iceberg.target.lag.ms", FormatLevel::THIRD),
+    ("iceberg.partition.by", FormatLevel::THIRD),
+    ("iceberg.hold.max.ms", FormatLevel::THIRD),
+    ("iceberg.maintenance.enable", FormatLevel::THIRD),
+    ("iceberg.target.file.bytes", FormatLevel::THIRD),
+    ("iceberg.snapshot.retention.ms", FormatLevel::THIRD),
+    ("iceberg.delete.delay.ms", FormatLevel::THIRD),
 ];
 
 /// The settings that can differ from their defaults only from a level on, each with its default.

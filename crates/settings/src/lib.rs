@@ -59,7 +59,8 @@ pub use resources::topic_rules::TopicRules;
 pub use schema::secret::Secret;
 pub use schema::setting::{ConfigType, Invalid, Scope, Setting, Unit, Valid};
 pub use schema::value::{
-    AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
+    AddressLimit, CleanupPolicy, CompressionType, Endpoint, IcebergMode, IoBackend, IsolationLevel, MigrationPolicy,
+    OffsetReset,
 };
 pub use source::{ConfigSource, ConfigSynonym};
 pub use startup::ReadFile;

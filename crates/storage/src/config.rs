@@ -243,6 +243,9 @@ pub struct LogConfig {
     /// Whether records are uploaded to an object store. Retention then keeps the records after
     /// those of `LogRetention::set_uploaded`.
     pub is_uploaded: bool,
+    /// Whether records are copied elsewhere before they may be removed. Retention and compaction
+    /// then keep the records after those of `LogRetention::release_before`.
+    pub is_held: bool,
 }
 
 /// Limits of a log with `write.caching` on how long flushes may be delayed.
@@ -306,6 +309,7 @@ impl Default for LogConfig {
             internal: false,
             shares_start: false,
             is_uploaded: false,
+            is_held: false,
         }
     }
 }

@@ -137,6 +137,11 @@ proxy:
   enabled: false
   ingress: {host: "", className: "", tlsSecret: "", annotations: {}}
 
+# The built-in catalog of Iceberg tables, on port 8181. It needs iceberg.storage.url in `config`.
+iceberg:
+  enabled: false
+  ingress: {host: "", className: "", tlsSecret: "", annotations: {}}
+
 # The console is on the admin port, 9644.
 console:
   # Whether this port has TLS, also for metrics. It needs tls.enabled and auth.enabled.
@@ -168,7 +173,7 @@ metrics:
 # Only brokers may reach the port for brokers.
 networkPolicy:
   enabled: true
-  # Peers of a NetworkPolicy that may reach the ports 9092, 8081 and 8082. If empty, all may.
+  # Peers of a NetworkPolicy that may reach the ports 9092, 8081, 8082 and 8181. If empty, all may.
   clientsFrom: []
   # Peers that may reach port 9644. If empty, all may.
   metricsFrom: []

@@ -44,6 +44,8 @@ class Broker:
     registry_url: str = ""
     #: The URL of the HTTP proxy. It is empty if the port is off.
     proxy_url: str = ""
+    #: The URL of the catalog of Iceberg tables. It is empty if the port is off.
+    iceberg_url: str = ""
 
 
 class Cluster:
@@ -75,6 +77,11 @@ class Cluster:
     def proxy_url(self) -> str:
         """The URL of the HTTP proxy at the first broker."""
         return self.brokers[0].proxy_url
+
+    @property
+    def iceberg_url(self) -> str:
+        """The URL of the catalog of Iceberg tables at the first broker."""
+        return self.brokers[0].iceberg_url
 
     @property
     def pids(self) -> tuple[int, ...]:
@@ -183,6 +190,7 @@ def _described(process: Process, line: dict[str, typing.Any], settings: Mapping[
             admin_url=url(broker, "admin"),
             registry_url=url(broker, "registry"),
             proxy_url=url(broker, "proxy"),
+            iceberg_url=url(broker, "iceberg"),
         )
         for broker in line.get("brokers", [line])
     )

@@ -2,9 +2,11 @@
 //!
 //! The simulator and the tests of the broker both build their clusters from this crate. It does not
 //! import the broker, so the broker's tests need not compile the simulator. The caller supplies the
-//! program of each server.
+//! program of each server. Both also read the cluster's Iceberg tables with [`table`].
 //!
 //! Invariant: nothing here adds a task, a timer or a random number to a run.
+
+pub mod table;
 
 use std::cell::{Cell, Ref, RefCell};
 use std::future::poll_fn;

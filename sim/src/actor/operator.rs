@@ -103,7 +103,7 @@ async fn move_coordinator(client: &Client) -> Result<(), ClientError> {
 }
 
 /// Moves a partition to random nodes, if there are enough.
-async fn place(client: &Client, topic: &str, partition: i32, factor: usize) -> Result<(), ClientError> {
+pub(crate) async fn place(client: &Client, topic: &str, partition: i32, factor: usize) -> Result<(), ClientError> {
     let mut nodes: Vec<i32> = client.metadata(Some(&[]), false).await?.brokers.iter().map(|node| node.id).collect();
     nodes.sort_by_cached_key(|_| rt::random_u64());
     tracing::info!(topic, partition, nodes = ?nodes.get(..factor), "the operator places a partition");

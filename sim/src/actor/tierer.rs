@@ -46,7 +46,8 @@ pub async fn run(context: Context) {
     }
 }
 
-async fn take_store_down() {
+/// Lets all requests to the store fail for a few seconds.
+pub(crate) async fn take_store_down() {
     let errors = [ObjectStoreError::Denied("403".to_owned()), ObjectStoreError::Unavailable("no route".to_owned())];
     let set = |outage| rt::sim::with_store(|store| store.set_faults(StoreFaults { outage, ..store.faults().clone() }));
     set(Some(any(&errors).clone()));

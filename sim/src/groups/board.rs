@@ -1,22 +1,14 @@
-//! The state that the clients and the run share, and the limits of the clients' operations.
+//! The state that the clients and the run share.
 
 use std::cell::{Cell, RefCell};
-use std::error::Error;
-use std::time::Duration;
 
-use ailurus_client::{Client, ClientError};
+use ailurus_client::ClientError;
 use ailurus_rt as rt;
 use ailurus_wire::ErrorCode;
 
 use super::letters::Acknowledgements;
 use super::tenures::Tenures;
-use crate::actor::Context;
-
-/// Time after which a client gives up an operation, and its connections with it.
-const ATTEMPT_MAX: Duration = Duration::from_secs(2);
-
-/// The result of an operation that may fail because of a fault.
-pub(super) type Attempt<T> = Result<T, Box<dyn Error>>;
+use crate::attempt::Attempt;
 
 /// The phases of a run, in their order.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -49,19 +41,6 @@ impl GroupsBoard {
     pub(super) fn mishap(&self, cases: u64) -> bool {
         self.phase.get() != Phase::Calm && rt::random_below(cases) == 0
     }
-}
-
-/// Returns a client that asks a random broker first.
-pub(super) fn connect(context: &Context) -> Client {
-    let mut context = context.clone();
-    let first = rt::random_below(context.bootstrap.len() as u64);
-    context.bootstrap.rotate_left(first as usize);
-    context.client()
-}
-
-/// Fails if an operation takes so long that its broker may be gone.
-pub(super) async fn promptly<T, E: Into<Box<dyn Error>>>(operation: impl Future<Output = Result<T, E>>) -> Attempt<T> {
-    rt::timeout(ATTEMPT_MAX, Box::pin(operation)).await.map_err(|_| "no answer")?.map_err(Into::into)
 }
 
 /// Fails if a response has an error code.

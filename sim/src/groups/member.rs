@@ -14,10 +14,11 @@ use ailurus_wire::streams_group_heartbeat::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, Subtopology, TaskIds, TopicInfo, Topology,
 };
 
-use super::board::{Attempt, GroupsBoard, connect, promptly, require_success};
+use super::board::{GroupsBoard, require_success};
 use super::letters::JOBS;
 use super::tenures::{TaskName, TaskRole, Tenure};
 use crate::actor::{Context, pause};
+use crate::attempt::{Attempt, connect, promptly};
 
 /// The streams group.
 pub(super) const APPLICATION: &str = "application";

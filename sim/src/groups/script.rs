@@ -5,19 +5,19 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::admin::{ConfigUpdate, Resource, TopicSpec};
-use ailurus_client::{Client, Fetcher, FetcherConfig, Isolation, Target, TopicPartition, When};
+use ailurus_client::{Client, Fetcher, FetcherConfig, Target};
 use ailurus_model::Acks;
 use ailurus_record::{BatchBuilder, Codec, Record};
 use ailurus_rt::{self as rt, TaskClass};
-use ailurus_wire::ErrorCode;
 use ailurus_wire::streams_group_describe::StreamsGroupDescribeRequest;
 
-use super::board::{Attempt, GroupsBoard, Phase, connect, promptly};
+use super::board::{GroupsBoard, Phase};
 use super::letters::{DELIVERY_LIMIT, JOBS, LOCK_MS, Position, WORKERS};
 use super::member::{self, APPLICATION, HEARTBEAT_MS, SESSION_MS, STATEFUL, STATELESS};
 use super::tenures::TaskRole;
 use super::worker;
 use crate::actor::{Context, any, pause};
+use crate::attempt::{Attempt, RETRY_PAUSE, connect, create_topic, ends, persist, promptly, require};
 
 /// The number of partitions of the input, and of tasks of each subtopology.
 const PARTITIONS: i32 = 3;
@@ -30,10 +30,6 @@ const QUEUES: [&str; 2] = ["dlq.first", "dlq.second"];
 const WORKER_COUNT: usize = 3;
 /// The number of members of the streams group.
 const MEMBER_COUNT: usize = 5;
-/// Time within which each step must succeed. The faults last for a small part of it.
-const STEP_MAX: Duration = Duration::from_secs(120);
-/// The pause between two attempts. Without faults, all brokers learn of a change within it.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// Time after the faults within which each pause ends, and each deposed leader steps down.
 const AFTERMATH: Duration = Duration::from_secs(4);
 
@@ -75,8 +71,10 @@ impl GroupsScript {
         ];
         self.configure(APPLICATION, &streams).await?;
         for partition in 0..PARTITIONS {
-            self.persist("a batch is stored", async |client| write_batch(&client, &self.board, partition).await)
-                .await?;
+            persist(&self.context, "a batch is stored", async |client| {
+                write_batch(&client, &self.board, partition).await
+            })
+            .await?;
         }
         rt::sleep(RETRY_PAUSE).await;
         Ok(())
@@ -110,15 +108,16 @@ impl GroupsScript {
             require(board.acknowledgements.borrow().has_each_type(), "a type of acknowledgement never succeeds")?;
             require(board.tenures.borrow().has_handover(), "no task has moved")
         };
-        self.persist("the run tests something", attempt).await?;
+        persist(&self.context, "the run tests something", attempt).await?;
         board.phase.set(Phase::Calm);
         rt::sleep(AFTERMATH).await;
         Ok(())
     }
 
     async fn audit(&self) -> Result<(), String> {
-        self.persist("the streams group settles", async |client| self.require_settled(&client).await).await?;
-        self.persist("the share group finishes all records", async |client| require_finished(&client).await).await?;
+        persist(&self.context, "the streams group settles", async |client| self.require_settled(&client).await).await?;
+        persist(&self.context, "the share group finishes all records", async |client| require_finished(&client).await)
+            .await?;
         let originals = self.read(JOBS, PARTITIONS).await?;
         let mut letters = Vec::new();
         for queue in QUEUES {
@@ -160,37 +159,17 @@ impl GroupsScript {
             }
             Attempt::Ok(records)
         };
-        self.persist("a topic is read", attempt).await
+        persist(&self.context, "a topic is read", attempt).await
     }
 
     async fn create_topic(&self, name: &str, partitions: i32, configs: Vec<(String, String)>) -> Result<(), String> {
-        let topics = [TopicSpec { name: name.to_owned(), partitions, replicas: 3, configs }];
-        let attempt = async |client: Client| match client.create_topics(&topics, false).await?.remove(0).1 {
-            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => Err(error.into()),
-            _ => Attempt::Ok(()),
-        };
-        self.persist("a topic is created", attempt).await
+        create_topic(&self.context, TopicSpec { name: name.to_owned(), partitions, replicas: 3, configs }).await
     }
 
     async fn configure(&self, group: &str, changes: &[ConfigUpdate]) -> Result<(), String> {
         let group = Resource::Group(group.to_owned());
         let attempt = async |client: Client| Attempt::Ok(client.alter_configs(&group, changes, false).await?);
-        self.persist("a group takes its settings", attempt).await
-    }
-
-    /// Repeats `attempt` with new clients until it succeeds. Returns a violation if it does not.
-    async fn persist<T>(&self, what: &str, attempt: impl AsyncFn(Client) -> Attempt<T>) -> Result<T, String> {
-        let deadline = rt::now() + STEP_MAX;
-        loop {
-            match promptly(attempt(connect(&self.context))).await {
-                Ok(value) => return Ok(value),
-                Err(error) if rt::now() >= deadline => {
-                    return Err(format!("violated: progress: not in time: {what}: {error}"));
-                }
-                Err(error) => tracing::info!(what, %error, "an attempt has failed"),
-            }
-            rt::sleep(RETRY_PAUSE).await;
-        }
+        persist(&self.context, "a group takes its settings", attempt).await
     }
 }
 
@@ -227,16 +206,6 @@ async fn require_finished(client: &Client) -> Attempt<()> {
     let starts: BTreeMap<_, _> = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
     let ends = ends(client, JOBS, PARTITIONS).await?;
     require(starts == ends, &format!("it starts at {starts:?}, and the ends are {ends:?}"))
-}
-
-async fn ends(client: &Client, topic: &str, partitions: i32) -> Attempt<BTreeMap<TopicPartition, i64>> {
-    let partitions: Vec<_> = (0..partitions).map(|index| (topic.to_owned(), index)).collect();
-    let found = client.list_offsets(&partitions, When::Latest, Isolation::ReadUncommitted).await?;
-    Ok(found.into_iter().map(|(partition, end)| (partition, end.offset)).collect())
-}
-
-fn require(holds: bool, failure: &str) -> Attempt<()> {
-    if holds { Ok(()) } else { Err(failure.into()) }
 }
 
 fn set(name: &str, value: impl ToString) -> ConfigUpdate {

@@ -7,9 +7,10 @@ use std::time::Duration;
 use ailurus_client::{Client, ShareGroupMember};
 use ailurus_rt as rt;
 
-use super::board::{Attempt, GroupsBoard, connect, promptly, require_success};
+use super::board::{GroupsBoard, require_success};
 use super::letters::{Decision, JOBS, LOCK_MS, Position, WORKERS};
 use crate::actor::{Context, any, pause};
+use crate::attempt::{Attempt, connect, promptly};
 
 /// The most records in one fetch.
 const FETCH_RECORDS: i32 = 12;

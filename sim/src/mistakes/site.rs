@@ -49,6 +49,7 @@ impl Site {
                 level_max: FormatLevel::NEWEST,
                 has_store: true,
                 is_monitored: false,
+                tables: None,
             },
             process: None,
         };

@@ -227,7 +227,7 @@ fn a_broker_without_features_and_the_simulator_leave_the_large_dependencies_out(
     let all = packages_of_build(&["--package", "ailurus-broker"]);
     let bare = packages_of_build(&["--package", "ailurus-broker", "--no-default-features"]);
     let simulator = packages_of_build(&["--package", "ailurus-sim"]);
-    for name in ["jsonschema", "prost-reflect", "ailurus-tiering", "ailurus-registry", "ailurus-mirror"] {
+    for name in ["jsonschema", "prost-reflect", "ailurus-tiering", "ailurus-registry", "ailurus-mirror", "parquet"] {
         assert_eq!([&all, &simulator, &bare].map(|build| has(build, name)), [true, true, false], "{name}");
     }
     for name in ["axum", "object_store", "tokio", "hyper"] {

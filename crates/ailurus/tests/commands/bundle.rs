@@ -71,6 +71,7 @@ fn a_bundle_has_all_parts_and_no_planted_secret() {
         ("cluster/groups.json", "\"lag\": 1"),
         ("cluster/moves.json", "\"moves\""),
         ("cluster/mirrors.json", "[]"),
+        ("cluster/tables.json", "[]"),
         ("cluster/quotas.json", "producer_byte_rate"),
         ("cluster/slow-requests.json", "\"threshold_ms\""),
         ("cluster/sampled-requests.json", "\"requests\""),

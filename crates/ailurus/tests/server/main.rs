@@ -3,6 +3,7 @@
 
 mod acks;
 mod cluster;
+mod command_lines;
 mod connections;
 mod containers;
 mod damage;
@@ -16,3 +17,4 @@ mod rest;
 mod store;
 #[path = "../support/mod.rs"]
 mod support;
+mod tables;

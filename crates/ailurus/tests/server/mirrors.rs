@@ -1,39 +1,12 @@
 //! The commands for mirrors, between two brokers that run as processes.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::support::interface::check_json;
+use crate::command_lines::{fails, listed_json, says, words};
 use crate::support::{Broker, fresh, until};
-
-fn words(line: &str) -> Vec<&str> {
-    line.split_whitespace().collect()
-}
 
 fn start(name: &str) -> Broker {
     Broker::start(&fresh(name), &words("-s shards=1 -s offsets.topic.num.partitions=2"))
-}
-
-/// Runs a command that must succeed, and checks that its output contains each of `texts`.
-#[track_caller]
-fn says(broker: &Broker, line: &str, texts: &[&str]) {
-    let said = broker.out(&words(line));
-    assert!(texts.iter().all(|text| said.contains(text)), "{line}: {said}");
-}
-
-/// Runs a command that must end with `code`, and checks that its output contains `text`.
-#[track_caller]
-fn fails(broker: &Broker, line: &str, code: i32, text: &str) {
-    let output = broker.run(&words(line), "");
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is text");
-    assert!(output.status.code() == Some(code) && said.contains(text), "{line}: {}: {said}", output.status);
-}
-
-/// Runs `command` with the arguments `rest`, and compares the fields of its JSON with the list.
-#[track_caller]
-fn listed_json(broker: &Broker, command: &str, rest: &str) -> Value {
-    let value = broker.json(&words(&format!("{command} {rest}")));
-    check_json(command, &[&value]);
-    value
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Starts and stops the HTTP listeners of the schema registry and the proxy.
+//! Starts and stops the HTTP listeners of the schema registry, the proxy and the catalog of tables.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -116,6 +116,11 @@ impl EmbeddedCluster {
         self.brokers.iter().filter_map(|broker| broker.setup.proxy_url.as_deref()).collect()
     }
 
+    /// Like [`Self::registry_urls`], for the catalog of tables and `iceberg.listener`.
+    pub fn iceberg_urls(&self) -> Vec<&str> {
+        self.brokers.iter().filter_map(|broker| broker.setup.iceberg_url.as_deref()).collect()
+    }
+
     /// Checks that no broker has ended by itself.
     ///
     /// # Errors

@@ -33,6 +33,8 @@ pub(super) struct BrokerSetup {
     pub(super) registry_url: Option<String>,
     /// The URL of the HTTP proxy, if it is on.
     pub(super) proxy_url: Option<String>,
+    /// The URL of the catalog of tables, if it is on.
+    pub(super) iceberg_url: Option<String>,
     _ports: Vec<PortReservation>,
 }
 
@@ -93,6 +95,7 @@ fn for_broker(
     };
     let registry_url = http_url("registry.listener", config.registry_listener, config.registry_tls_enable)?;
     let proxy_url = http_url("proxy.listener", config.proxy_listener, config.proxy_tls_enable)?;
+    let iceberg_url = http_url("iceberg.listener", config.iceberg_listener, config.iceberg_tls_enable)?;
     own.push(("listeners", comma_separated(&listeners)));
     own.push(("log.dirs", format!("{dir}/broker-{id}")));
     // Brokers that share a folder would overwrite each other's records.
@@ -105,7 +108,8 @@ fn for_broker(
     let mut options = BrokerOptions::new(settings, Mode::Dev, memory::available()).map_err(EmbeddedError::of_start)?;
     ephemeral::shorten_waits(&mut options);
     let first = options.config.client_listeners().map_err(EmbeddedError::invalid)?.remove(0);
-    Ok(BrokerSetup { options, address: address_of(&first.endpoint), registry_url, proxy_url, _ports: ports })
+    let address = address_of(&first.endpoint);
+    Ok(BrokerSetup { options, address, registry_url, proxy_url, iceberg_url, _ports: ports })
 }
 
 /// Returns the address at which a client on this machine reaches a listener.

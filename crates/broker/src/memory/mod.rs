@@ -159,11 +159,12 @@ fn chosen(settings: &BrokerSettings, limit: u64, shards: u64) -> Chosen {
     parts.into_iter().filter_map(present).collect()
 }
 
-/// Returns the memory for the listeners of the registry and the proxy, if one is on. It is at most
+/// Returns the memory for the HTTP listeners for applications, if one is on. It is at most
 /// half of the `spare` memory, so that it never keeps a small broker from starting.
 fn http_part(settings: &BrokerSettings, limit: u64, spare: u64) -> Option<u64> {
     let config = settings.config();
-    let divisor = config.proxy_listener.map(|_| HTTP_PART).or(config.registry_listener.map(|_| 2 * HTTP_PART))?;
+    let without_records = config.registry_listener.or(config.iceberg_listener);
+    let divisor = config.proxy_listener.map(|_| HTTP_PART).or(without_records.map(|_| 2 * HTTP_PART))?;
     Some((limit / divisor).min(HTTP_BYTES_MAX).min(spare / 2))
 }
 

@@ -111,7 +111,7 @@ pub enum Part {
     /// The part of the service with this name; see [`ailurus_service::MemoryPart`].
     Service(&'static str),
     /// The connections, requests and consumers of the HTTP listeners for applications. Only a
-    /// broker with `registry.listener` or `proxy.listener` has it.
+    /// broker with `registry.listener`, `proxy.listener` or `iceberg.listener` has it.
     Http,
 }
 

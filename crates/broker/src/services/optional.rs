@@ -1,7 +1,7 @@
 //! The services that a build can leave out. A broker without one refuses its settings and its data.
 
 use ailurus_cluster::{ClusterShard, SCHEMAS_TOPIC};
-use ailurus_settings::TopicConfig;
+use ailurus_settings::{IcebergMode, TopicConfig};
 
 use crate::error::StartError;
 use crate::options::BrokerOptions;
@@ -16,7 +16,7 @@ struct OptionalService {
     data: &'static str,
 }
 
-const OPTIONAL: [OptionalService; 3] = [
+const OPTIONAL: [OptionalService; 4] = [
     OptionalService {
         name: "tiering",
         settings: &["remote.storage.url", "remote.storage.memory.bytes"],
@@ -39,9 +39,18 @@ const OPTIONAL: [OptionalService; 3] = [
             "mirror.token.file.allowed.hosts",
             "mirror.aws.allowed.hosts",
             "mirror.aws.allowed.identities",
+            "mirror.kerberos.allowed.files",
+            "mirror.kerberos.allowed.hosts",
         ],
         is_needed_by: |cluster| cluster.state().mirrors().iter().next().is_some(),
         data: "mirrors",
+    },
+    OptionalService {
+        name: "iceberg",
+        // The settings of an external catalog's login are refused without its URL.
+        settings: &["iceberg.storage.url", "iceberg.memory.bytes", "iceberg.catalog.url", "iceberg.listener"],
+        is_needed_by: |cluster| has_topic(cluster, |config| config.iceberg_mode != IcebergMode::None),
+        data: "topics with tables",
     },
 ];
 

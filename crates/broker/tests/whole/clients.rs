@@ -12,12 +12,16 @@ pub(super) struct Clients {
 }
 
 impl Clients {
+    /// Returns a client that no other request uses.
+    pub(super) fn take(&self) -> Client {
+        self.idle.borrow_mut().pop().unwrap_or_else(new_client)
+    }
+
     /// Sends a request in this version and returns the response. Concurrent requests use different
     /// connections, so none of them waits for the response to another one. If the returned future
     /// is dropped, its connection closes.
     pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
-        let idle = self.idle.borrow_mut().pop();
-        let client = idle.unwrap_or_else(new_client);
+        let client = self.take();
         let response = client.call_in(Target::Any, version..=version, request).await?;
         self.idle.borrow_mut().push(client);
         Ok(response)

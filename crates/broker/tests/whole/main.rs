@@ -54,6 +54,7 @@ mod share_member;
 mod slow;
 mod sockets;
 mod streams;
+mod tables;
 mod telemetry;
 mod tiering;
 mod topic_rules;
@@ -129,7 +130,7 @@ fn options(host: &str, settings: &[(&str, &str)], peering: Option<Peering>, leve
     let advertised: Vec<String> = layers.config().listeners.into_iter().map(advertised).collect();
     layers.set(Layer::Profile, "advertised.listeners", &advertised.join(",")).unwrap();
     layers.set(Layer::Profile, "log.dirs", DATA_DIR).unwrap();
-    BrokerOptions::simulated(layers, move |options| {
+    tables::simulate(BrokerOptions::simulated(layers, move |options| {
         options.storage = StorageConfig::tiny(DATA_DIR);
         options.limits = Default::default();
         let tiering =
@@ -137,7 +138,7 @@ fn options(host: &str, settings: &[(&str, &str)], peering: Option<Peering>, leve
         options.tiering = options.settings.get("remote.storage.url").map(|_| ailurus_tiering::opener(tiering));
         options.peering = peering.clone();
         options.release.levels = FormatLevel::FIRST..=level_max;
-    })
+    }))
 }
 
 /// A broker with its clients.

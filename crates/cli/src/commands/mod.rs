@@ -36,6 +36,7 @@ pub(crate) mod schema;
 pub(crate) mod security;
 pub(crate) mod start;
 pub(crate) mod storage;
+pub(crate) mod table;
 pub(crate) mod token;
 pub(crate) mod topic;
 pub(crate) mod transaction;

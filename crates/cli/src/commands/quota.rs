@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::admin::quotas::{QuotaEntity, QuotaValues};
+use ailurus_client::admin::access::quotas::{QuotaEntity, QuotaValues};
 use ailurus_rt as rt;
 use ailurus_security::quota::{CLIENT_ID, IP, Key, USER};
 use ailurus_settings::Unit;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ailurus_client::ClientError;
-use ailurus_client::admin::tokens::IssuedDelegationToken;
+use ailurus_client::admin::access::tokens::IssuedDelegationToken;
 use ailurus_rt as rt;
 use ailurus_security::delegation::hmac_text;
 use ailurus_wire::ErrorCode;

@@ -3,7 +3,7 @@
 
 use std::io::{self, BufRead, IsTerminal};
 
-use ailurus_client::admin::users::{Parameters, User as Stored};
+use ailurus_client::admin::access::users::{Parameters, User as Stored};
 use ailurus_client::error::plain;
 use ailurus_rt as rt;
 use ailurus_security::sasl::Mechanism;

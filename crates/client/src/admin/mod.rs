@@ -6,28 +6,16 @@
 //! Each other kind of resource has a module of its own. `dry_run` predicts the outcome of requests
 //! that brokers cannot validate.
 
-pub(crate) mod acls;
-pub mod damage;
+pub mod access;
+pub mod cluster;
 pub mod dead_letters;
 pub(crate) mod dry_run;
-mod group_settings;
 pub mod groups;
-pub mod identity;
 pub mod mirrors;
-pub mod passwords;
-pub mod quotas;
 pub mod registry;
-pub(crate) mod replicas;
-pub mod share_groups;
-mod slow;
-mod store;
-pub mod streams_groups;
-pub mod tokens;
+pub mod tables;
 mod totals;
 pub mod transactions;
-mod upgrade;
-pub mod upload;
-pub mod users;
 
 use std::collections::BTreeMap;
 

@@ -13,4 +13,5 @@ mod sources;
 mod supply;
 
 pub use effects::BearerEffects;
+pub use sources::aws_keys;
 pub use supply::{AllowedHosts, BearerSupply};

@@ -57,7 +57,11 @@ pub(super) async fn obtain(
     }
 }
 
-async fn aws_keys(identity: &AwsIdentity, sts_region: &str, effects: &BearerEffects) -> Result<AwsKeys, String> {
+/// Returns the keys of `identity`, after its roles are assumed.
+///
+/// # Errors
+/// A sentence for users.
+pub async fn aws_keys(identity: &AwsIdentity, sts_region: &str, effects: &BearerEffects) -> Result<AwsKeys, String> {
     let AwsProfile { keys, roles } = aws_profile(identity, effects).await?;
     let mut keys = match keys {
         Some(keys) => keys,

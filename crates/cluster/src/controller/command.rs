@@ -14,7 +14,7 @@ use crate::controller::mirrors::{self, MirrorOrder};
 use crate::controller::orders::{self, Order};
 use crate::controller::restore::{self, RestoreOrder};
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
-use crate::controller::{audit_topic, delegation, membership, registry_topic, topic_rules};
+use crate::controller::{audit_topic, delegation, membership, registry_topic, table_settings, topic_rules};
 use crate::metadata::brokers::{BrokerRegistration, Candidate, Founder};
 use crate::metadata::change::{Change, StoreOwner};
 use crate::metadata::deleted::DeletedTopicChange;
@@ -279,6 +279,7 @@ impl Decision<'_> {
             Command::DeleteTopics(topics) => each_topic(topics, |topic| {
                 let found = find(self.head, &topic)?;
                 registry_topic::check_deletion(found).map_err(TopicRefusal::PolicyViolation)?;
+                super::catalog_topic::check_deletion(found, defaults.broker())?;
                 let id = audit_topic::check_deletion(found, defaults.broker()).map(|()| found.id)?;
                 self.attempt(|head, _| find(head, &topic).map(topics::delete_topic)).map(|()| id)
             }),
@@ -442,12 +443,15 @@ fn changes_of_configs(
             let altered = altered.map_err(ConfigRefusal::Refused)?;
             mirrors::check_alteration(topic, differences(&topic.configs, altered.texts()).map(|(name, _)| name))
                 .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
+            let changed = differences(&topic.configs, altered.texts()).map(|(name, _)| name);
+            super::catalog_topic::check_settings(topic, changed).map_err(ConfigRefusal::Refused)?;
             audit_topic::check_settings(topic, differences(&topic.configs, altered.texts()), settings)
                 .map_err(ConfigRefusal::Refused)?;
             let change = |(name, value)| Change::TopicConfigSet { topic: topic.id.0, name, value };
             let (config, was_tiered) =
                 (altered.config(settings), topic.overrides().config(settings).remote_storage_enable);
             rules::check(&name, was_tiered, &config, &settings.config(), state.format_level())
+                .and_then(|()| table_settings::check(&name, &topic.configs, altered.texts(), settings))
                 .map_err(|why| ConfigRefusal::Refused(AlterError::InvalidConfig(why)))?;
             let released = release_for_factor(state, topic, &config)?;
             let has_store = settings.config().remote_storage_url.is_some();

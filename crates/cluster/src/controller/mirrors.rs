@@ -29,9 +29,10 @@ const PRODUCER_ID_STEP: i64 = 1 << 40;
 /// Higher producer ids were made up by clients. Passing them would leave too few.
 const PRODUCER_ID_MAX: i64 = 1 << 60;
 /// The beginnings of the names of settings that concern the disks and brokers of one cluster.
-const LOCAL_SETTINGS: [&str; 9] = [
+const LOCAL_SETTINGS: [&str; 10] = [
     "flush.",
     "follower.replication.",
+    "iceberg.",
     "leader.replication.",
     "local.retention.",
     "preferred.leader.",

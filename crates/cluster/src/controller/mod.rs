@@ -27,10 +27,11 @@
 //!
 //! [`command`] has the commands and their replies. The pure decisions about them are in [`topics`],
 //! `membership`, [`features`], [`orders`], [`restore`], [`mirrors`], `voters`, `audit_topic`,
-//! `registry_topic`, `topic_rules` and [`delegation`]. `events` and `emptied` tell operators what
-//! the committed changes have done.
+//! [`catalog_topic`], `registry_topic`, `table_settings`, `topic_rules` and [`delegation`].
+//! `events` and `emptied` tell operators what the committed changes have done.
 
 pub(crate) mod audit_topic;
+pub mod catalog_topic;
 pub mod command;
 pub mod delegation;
 pub(crate) mod emptied;
@@ -41,6 +42,7 @@ pub mod mirrors;
 pub mod orders;
 mod registry_topic;
 pub mod restore;
+mod table_settings;
 pub mod tiered_default;
 pub(crate) mod topic_rules;
 pub mod topics;

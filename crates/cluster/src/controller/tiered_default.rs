@@ -11,6 +11,7 @@ const IS_TIERED: &str = "remote.storage.enable";
 
 /// Returns the topic that a client's request creates. The brokers define the audit topic.
 pub(crate) fn as_defined(topic: NewTopic, defaults: &Defaults<'_>) -> NewTopic {
+    let topic = super::catalog_topic::as_defined(topic, defaults.broker());
     applied(super::audit_topic::as_defined(topic, defaults.broker()), defaults)
 }
 

@@ -4,14 +4,15 @@
 //! No rule applies to internal topics, and none to what mirrors, restores and the planner do.
 
 use ailurus_model::{TopicId, TopicIdPartition};
-use ailurus_settings::{BrokerSettings, TopicOverrides, TopicRules};
+use ailurus_settings::{BrokerSettings, Texts, TopicOverrides, TopicRules};
 
+use crate::controller::table_settings;
 use crate::controller::topics::{self, Defaults, NewTopic, TopicRefusal};
 use crate::metadata::change::Change;
 use crate::metadata::replica_ids::ReplicaIds;
 use crate::metadata::state::{ClusterState, FACTOR_SETTING, Topic, is_internal, is_registry};
 
-/// Like [`topics::create_topic`], but refuses a topic that breaks a rule.
+/// Like [`topics::create_topic`], but refuses a topic that breaks a rule or cannot have its table.
 pub(crate) fn create_topic(
     state: &ClusterState,
     topic: &NewTopic,
@@ -21,7 +22,12 @@ pub(crate) fn create_topic(
 ) -> Result<Vec<Change>, TopicRefusal> {
     let changes = topics::create_topic(state, topic, id, ids, defaults)?;
     // Only topics that brokers define or restore allow fewer replicas. Clients cannot ask for it.
-    if !topic.allows_fewer_replicas && !is_internal(&topic.name) && !is_registry(&topic.name, &topic.configs) {
+    if topic.allows_fewer_replicas {
+        return Ok(changes);
+    }
+    table_settings::check(&topic.name, &Texts::new(), &topic.configs, defaults.layers())
+        .map_err(TopicRefusal::InvalidConfig)?;
+    if !is_internal(&topic.name) && !is_registry(&topic.name, &topic.configs) {
         check(defaults, &topic.name, |rules| check_new(rules, topic, &changes))?;
     }
     Ok(changes)

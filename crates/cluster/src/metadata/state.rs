@@ -210,8 +210,13 @@ fn folded(name: &str) -> Option<String> {
 }
 
 /// Names of the broker's own topics.
-const INTERNAL_TOPICS: [&str; 4] =
-    [crate::OFFSETS_TOPIC, crate::TRANSACTIONS_TOPIC, "__share_group_state", ailurus_security::audit::TOPIC];
+const INTERNAL_TOPICS: [&str; 5] = [
+    crate::OFFSETS_TOPIC,
+    crate::TRANSACTIONS_TOPIC,
+    "__share_group_state",
+    ailurus_security::audit::TOPIC,
+    crate::CATALOG_TOPIC,
+];
 
 /// Returns true if `name` is the name of one of the broker's own topics.
 pub fn is_internal(name: &str) -> bool {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ailurus_settings::{BrokerConfig, TopicConfig};
+use ailurus_settings::{BrokerConfig, IcebergMode, TopicConfig};
 use ailurus_storage::{LogConfig, WriteCaching};
 
 use crate::metadata::state::Topic;
@@ -11,6 +11,7 @@ use crate::store::rules;
 /// Returns the storage configuration for the logs of `topic`, whose settings are `config`.
 pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerConfig) -> LogConfig {
     let (is_uploaded, (retention_ms, retention_bytes)) = (rules::copies(config), rules::local_retention(config));
+    let writes_tables = broker.iceberg_storage_url.is_some() && !broker.remote_storage_read_only;
     LogConfig {
         segment_bytes: config.segment_bytes as u64,
         segment_ms: config.segment_ms,
@@ -34,6 +35,7 @@ pub(crate) fn log_config(topic: &Topic, config: &TopicConfig, broker: &BrokerCon
         internal: topic.is_internal() && *topic.name != *ailurus_security::audit::TOPIC && !topic.is_registry(),
         shares_start: true,
         is_uploaded,
+        is_held: config.iceberg_mode != IcebergMode::None && writes_tables,
     }
 }
 

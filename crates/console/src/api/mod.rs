@@ -15,6 +15,7 @@ mod requests;
 mod schemas;
 mod security;
 mod session;
+mod tables;
 mod topics;
 mod transactions;
 
@@ -67,6 +68,7 @@ fn routes() -> Vec<ApiRoute> {
         requests::routes(),
         schemas::routes(),
         security::routes(),
+        tables::routes(),
         topics::routes(),
         transactions::routes(),
     ];

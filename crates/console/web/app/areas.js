@@ -9,6 +9,7 @@ export const AREAS = [
   { id: "requests", label: "Requests" },
   { id: "topics", label: "Topics" },
   { id: "schemas", label: "Schemas" },
+  { id: "tables", label: "Tables" },
   { id: "groups", label: "Groups" },
   { id: "transactions", label: "Transactions" },
   { id: "mirrors", label: "Mirrors" },

@@ -1,6 +1,6 @@
 //! Decides from the head of a request who its caller claims to be.
 //!
-//! | rule | admin | console | registry and proxy |
+//! | rule | admin | console | registry, proxy and catalog |
 //! |---|---|---|---|
 //! | page of another site | served | refused | refused |
 //! | client certificate | counts | ignored | counts |
@@ -180,7 +180,7 @@ impl HttpGate {
         }
     }
 
-    /// Returns the rules of the registry's or the proxy's listener, which is bound to `listener`.
+    /// Returns the rules of a listener for applications, which is bound to `listener`.
     /// `open_addresses` are those of the Kafka listeners that need no credentials.
     pub fn rest(listener: IpAddr, open_addresses: Vec<IpAddr>, accepts_passwords: bool) -> HttpGate {
         HttpGate {

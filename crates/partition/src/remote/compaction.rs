@@ -101,7 +101,14 @@ impl RemoteTier<'_> {
             tree.next_block(offset, offset).await?;
         }
         remote.damaged_at.set(None);
-        rules.decide(tree, rt::unix_ms()).await.inspect_err(|error| self.note_error(error))
+        let due = rules.decide(tree, rt::unix_ms()).await.inspect_err(|error| self.note_error(error))?;
+        Ok(due.and_then(|dirty| self.without_held(dirty)))
+    }
+
+    /// Returns the part of `dirty` before the held records, or `None` if the pass must wait.
+    fn without_held(self, dirty: Range<Offset>) -> Option<Range<Offset>> {
+        let end = dirty.end.min(self.replica().log().retention().held_from());
+        (end == dirty.end || end > dirty.start).then_some(dirty.start..end)
     }
 }
 
@@ -118,7 +125,8 @@ impl RemoteCompaction {
         let ((remote, root), term) =
             (partition.remote().readable().map_err(|_| UploadError::Outdated)?, partition.leader_epoch());
         let begun_ms = rt::unix_ms();
-        let dirty = rules.decide(TierTree::new(&root, &remote.cache), begun_ms).await?.ok_or(UploadError::Outdated)?;
+        let dirty = rules.decide(TierTree::new(&root, &remote.cache), begun_ms).await?;
+        let dirty = dirty.and_then(|dirty| partition.remote().without_held(dirty)).ok_or(UploadError::Outdated)?;
         remote.unexpired_from.set(Some((term, partition.remote().unexpired_from(&root))));
         let mut pass = RemoteCompaction {
             partition: partition.clone(),

@@ -29,9 +29,9 @@ impl RemoteTier<'_> {
         }
         let excess = total_bytes.saturating_sub(limit_bytes);
         let oldest_ms = if config.retention_ms < 0 { i64::MIN } else { now_ms.saturating_sub(config.retention_ms) };
-        let mut start = root.start();
+        let (mut start, held_from) = (root.start(), self.replica().log().retention().held_from());
         // A row is kept for its size if the records after it would fall below the limit.
-        let is_kept = |row: &TierRow| row.is_retained(excess, oldest_ms);
+        let is_kept = |row: &TierRow| row.is_retained(excess, oldest_ms) || row.end > held_from;
         if root.rows().first().is_some_and(|first| first.bytes_before < excess || first.oldest_ms < oldest_ms) {
             let kept = tree.find_segment(start, &is_kept).await?;
             start = kept.map_or(root.end(), |row| row.base);

@@ -115,7 +115,12 @@ impl AcceptedSchemas {
     }
 
     /// Fetches and parses a schema. Returns it with the length of its texts.
-    async fn fetch(&self, ask: AskLeader<'_>, rule: &PartRule, key: SchemaKey) -> Result<(Schema, usize), NotAccepted> {
+    pub(crate) async fn fetch(
+        &self,
+        ask: AskLeader<'_>,
+        rule: &PartRule,
+        key: SchemaKey,
+    ) -> Result<(Schema, usize), NotAccepted> {
         let mut dependencies = Vec::new();
         let (format, text) = loop {
             match until_answered(ask, rule, key, Some(dependencies.len() as u32)).await? {

@@ -64,17 +64,13 @@ pub(crate) struct PartRule {
     pub(crate) decodes: bool,
 }
 
-/// The validation rules of a topic: at most one for keys, and one for values.
-#[derive(Clone, Debug)]
-pub(crate) struct SchemaRules(pub(crate) Vec<PartRule>);
-
-impl SchemaRules {
-    pub(crate) fn new(topic: &str, config: &TopicConfig) -> SchemaRules {
-        let parts = [
-            (CheckedPart::Key, config.key_schema_validation, &config.key_subject_name_strategy),
-            (CheckedPart::Value, config.value_schema_validation, &config.value_subject_name_strategy),
-        ];
-        let rule = |(part, _, strategy): (_, _, &String)| PartRule {
+impl PartRule {
+    pub(crate) fn new(topic: &str, part: CheckedPart, config: &TopicConfig) -> PartRule {
+        let strategy = match part {
+            CheckedPart::Key => &config.key_subject_name_strategy,
+            CheckedPart::Value => &config.value_subject_name_strategy,
+        };
+        PartRule {
             topic: topic.to_owned(),
             part,
             strategy: NameStrategy::named(strategy),
@@ -82,7 +78,19 @@ impl SchemaRules {
                 config.schema_validation_context.as_deref().filter(|it| *it != "default").unwrap_or_default(),
             ),
             decodes: config.schema_validation_decode,
-        };
-        SchemaRules(parts.into_iter().filter(|(_, is_checked, _)| *is_checked).map(rule).collect())
+        }
+    }
+}
+
+/// The validation rules of a topic: at most one for keys, and one for values.
+#[derive(Clone, Debug)]
+pub(crate) struct SchemaRules(pub(crate) Vec<PartRule>);
+
+impl SchemaRules {
+    pub(crate) fn new(topic: &str, config: &TopicConfig) -> SchemaRules {
+        let parts =
+            [(CheckedPart::Key, config.key_schema_validation), (CheckedPart::Value, config.value_schema_validation)];
+        let checked = parts.into_iter().filter(|(_, is_checked)| *is_checked);
+        SchemaRules(checked.map(|(part, _)| PartRule::new(topic, part, config)).collect())
     }
 }

@@ -27,8 +27,8 @@ use super::body::BodyReader;
 use super::caller::{ConnectedPeer, Gatekeeper, RestCaller};
 use super::counts::ListenerCounts;
 use super::deadline::DeadlineStream;
-use super::media;
 use super::response::{ResponseFuture, ResponseParts, whole};
+use super::{media, readers};
 use crate::error::RestError;
 use crate::memory::ByteBudget;
 
@@ -123,6 +123,7 @@ impl ListenerState {
         let began = rt::now();
         let media_type = match self.kind {
             HttpListener::Registry => media::of_registry_response(request.headers()),
+            HttpListener::Iceberg => media::JSON,
             _ => media::of_proxy_response(request.uri().path(), request.headers()),
         };
         let (place, uri) = (peer.place().clone(), request.uri().clone());
@@ -130,7 +131,8 @@ impl ListenerState {
             || RestError::uncertain("the broker has too many connections; the request may be partly carried out");
         let response = place.answer(self.admit_and_serve(peer, request, media_type)).await;
         let response = response.unwrap_or_else(|| Err(dismissed()));
-        let mut response = response.unwrap_or_else(|error| whole(error.status, media_type, error.body()));
+        let body_of = if self.kind == HttpListener::Iceberg { RestError::iceberg_body } else { RestError::body };
+        let mut response = response.unwrap_or_else(|error| whole(error.status, media_type, body_of(&error)));
         if let Some((_, api)) = self.attached.get().filter(|_| response.status() == 405) {
             let methods = api.methods(uri.path()).join(", ");
             response.headers_mut().insert(ALLOW, methods.parse().expect("the names of methods are plain words"));
@@ -152,7 +154,10 @@ impl ListenerState {
         media_type: &'static str,
     ) -> Result<Response<ResponseParts>, RestError> {
         let (gatekeeper, api) = self.attached.get().ok_or_else(|| RestError::unavailable("the broker is starting"))?;
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        if self.kind == HttpListener::Iceberg {
+            readers::adapt_login(&mut head)?;
+        }
         let caller = RestCaller::new(gatekeeper.clone(), peer, &head.headers)?;
         let (user, body) = (caller.user().await?, BodyReader::new(body, self.bodies.clone()));
         api.clone().serve(AdmittedRequest { head, body, caller, user, media_type, has_tls: self.tls.is_some() }).await

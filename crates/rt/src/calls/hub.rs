@@ -46,6 +46,7 @@ pub(crate) struct Hub {
     pub(crate) admitted: AtomicUsize,
     pub(crate) phase: Phase,
     pub(crate) pool: Arc<Pool>,
+    pub(crate) background: Option<Arc<Pool>>,
     pub(crate) space: SpaceLimit,
     pub(crate) reclaim: ReclaimBacklog,
     /// The CPUs of the process. Threads that are started on a shard run on these, instead of
@@ -119,6 +120,9 @@ impl Hub {
             admitted: AtomicUsize::new(0),
             phase: Phase::default(),
             pool: Pool::new(config.blocking_threads, cpus)?,
+            background: (config.background_threads > 0)
+                .then(|| Pool::background(config.background_threads, cpus))
+                .transpose()?,
             space,
             reclaim: ReclaimBacklog::default(),
             cpus,

@@ -4,7 +4,7 @@
 use crate::calls::hub::Hub;
 use crate::calls::sharded::{Lane, Sharded};
 use crate::reactor::shard::Shard;
-use crate::reactor::thread::start_thread_on;
+use crate::reactor::thread::{BACKGROUND_NICENESS, start_thread_on};
 use crate::task::boxed::LocalBoxFuture;
 use crate::task::spawn_inline;
 use ailurus_model::ShardId;
@@ -99,11 +99,9 @@ pub fn start_background_thread<T: Send + 'static>(
     name: &str,
     f: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<JoinHandle<T>> {
-    /// Added to the nice value, which Linux keeps for each thread.
-    const NICENESS: i32 = 5;
     start_thread(name, move || {
         // A sandbox may forbid the call. The thread then has the priority of the shards.
-        _ = rustix::process::nice(NICENESS);
+        _ = rustix::process::nice(BACKGROUND_NICENESS);
         f()
     })
 }

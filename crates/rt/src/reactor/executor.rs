@@ -104,6 +104,7 @@ fn run_shards(config: RuntimeConfig, main: Box<dyn FnOnce() -> LocalBoxFuture<()
         .map_err(|error| RuntimeError::NoDriver(format!("no eventfd for blocking work: {error}")))?;
     hub.pin_state.set(pin_state);
     let pool = ClosingPool(hub.pool.clone());
+    let _background = hub.background.clone().map(ClosingPool);
     let mut main = Some(move || {
         spawn(TaskClass::Cluster, async move {
             main().await;

@@ -5,6 +5,9 @@ use rustix::thread::CpuSet;
 use std::io;
 use std::thread::JoinHandle;
 
+/// Added to the nice value of threads for background work. Linux keeps that value for each thread.
+pub(crate) const BACKGROUND_NICENESS: i32 = 5;
+
 /// Starts a thread that may run on `cpus`. If `cpus` is `None`, the thread may run on the same CPUs
 /// as the calling thread. It belongs to the same contained runtime, if there is one.
 pub(crate) fn start_thread_on<T: Send + 'static>(

@@ -607,6 +607,15 @@ fn only_a_background_thread_has_a_lower_priority() {
 }
 
 #[test]
+fn computations_in_the_background_have_threads_with_a_lower_priority() {
+    let niceness = || rustix::process::getpriority_process(None).expect("the system returns the priority");
+    let found = rt::run(RuntimeConfig { background_threads: 1, ..RuntimeConfig::small() }, move || async move {
+        (rt::run_in_background(niceness).await, rt::run_blocking(niceness).await)
+    });
+    assert_eq!(found.expect("the runtime starts"), ((niceness() + 5).min(19), niceness()));
+}
+
+#[test]
 fn other_threads_may_use_all_cpus() {
     let cpus = || rustix::thread::sched_getaffinity(None).expect("the system returns the CPUs");
     let all = cpus();

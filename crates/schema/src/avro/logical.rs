@@ -65,7 +65,7 @@ pub(super) fn readable(logical: LogicalType, bytes: &[u8]) -> Option<JsonTree> {
     }
 }
 
-fn big_decimal(bytes: &[u8]) -> Option<Decimal> {
+pub(super) fn big_decimal(bytes: &[u8]) -> Option<Decimal> {
     let mut input = UnreadBytes(bytes);
     let length = input.zigzag().ok()?.try_into().ok()?;
     let unscaled = input.take(length).ok()?;

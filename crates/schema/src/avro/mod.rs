@@ -3,7 +3,7 @@
 //! `parser` turns JSON into a table of `types` and into the canonical text, with the rules of
 //! `names` and `defaults`. `normal` sorts that text, and `resolution` writes its references out.
 //! `compatibility` compares two tables, `reader` checks and decodes data, and `writer` encodes it.
-//! Both use `logical`.
+//! Both use `logical`. `typed` decodes data for tables.
 
 mod compatibility;
 mod defaults;
@@ -13,6 +13,7 @@ mod normal;
 mod parser;
 mod reader;
 mod resolution;
+mod typed;
 mod types;
 mod writer;
 
@@ -25,6 +26,7 @@ use crate::error::Checked;
 use crate::format::{JsonStyle, ReferencedText, ValueNotation};
 use crate::limits::DEPTH_MAX;
 use crate::text::{CommentSyntax, JsonTree, check_json_size, without_comments};
+use crate::typed::{TypedField, TypedValue};
 
 /// A valid Avro schema.
 pub(crate) struct AvroSchema {
@@ -84,6 +86,14 @@ impl AvroSchema {
 
     pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle) -> Checked<String> {
         reader::read(&self.types, payload, Some(style))
+    }
+
+    pub(crate) fn typed_root(&self) -> TypedField {
+        typed::root(&self.types)
+    }
+
+    pub(crate) fn decode_typed<'a>(&'a self, root: &TypedField, payload: &'a [u8]) -> Checked<TypedValue<'a>> {
+        typed::decode(&self.types, root, payload)
     }
 
     pub(crate) fn encode(&self, json: &str, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {

@@ -13,6 +13,7 @@ use super::resolution::essence;
 use super::types::{AvroEnum, AvroField, AvroKind, AvroRecord, AvroType, AvroTypes, PRIMITIVES};
 use crate::budget::InputBudget;
 use crate::error::{Checked, InputFault, excerpt, refuse};
+use crate::logical::connect::ZONED_TIMESTAMP;
 use crate::text::JsonTree;
 
 /// The keys of a type that are never custom properties.
@@ -100,9 +101,10 @@ impl AvroParser {
         }
         let attributes = [("type".to_owned(), written)].into_iter().chain(properties(json, &TYPE_KEYS));
         let (name, kind) = PRIMITIVES.into_iter().nth(id).expect("the type is primitive");
+        let is_zoned_timestamp = json.get("connect.name").and_then(JsonTree::as_str) == Some(ZONED_TIMESTAMP);
         let id = match logical_type(json, &kind) {
-            None => id,
-            logical => self.add(AvroType { logical, ..AvroType::new(name, kind) }),
+            None if !is_zoned_timestamp => id,
+            logical => self.add(AvroType { logical, is_zoned_timestamp, ..AvroType::new(name, kind) }),
         };
         Ok((id, JsonTree::Object(attributes.collect())))
     }

@@ -6,7 +6,7 @@ use super::logical::{is_like_readable, readable};
 use super::types::{AvroKind, AvroRecord, AvroType, AvroTypes};
 use crate::budget::InputBudget;
 use crate::bytes::{UnreadBytes, utf8};
-use crate::error::{Checked, InputFault, refuse};
+use crate::error::{Checked, refuse};
 use crate::format::JsonStyle;
 use crate::limits::{DEPTH_MAX, avro_steps_max, output_bytes_max};
 use crate::logical::{Decimal, LogicalType};
@@ -31,6 +31,21 @@ pub(super) fn read(types: &AvroTypes, payload: &[u8], style: Option<JsonStyle>) 
         0 => Ok(reader.out),
         count => refuse!("{count} bytes remain after the value"),
     }
+}
+
+/// Reads one value of the type `id` from `input`, and returns its readable JSON.
+pub(super) fn read_part<'a>(
+    types: &'a AvroTypes,
+    id: usize,
+    input: &mut UnreadBytes<'a>,
+    steps: &mut InputBudget,
+) -> Checked<String> {
+    let (style, out_bytes_max) = (Some(JsonStyle::Readable), output_bytes_max(input.0.len()));
+    let mut reader =
+        AvroReader { types, input: *input, style, out: String::new(), out_bytes_max, steps: steps.clone() };
+    reader.value(id, 0)?;
+    (*input, *steps) = (reader.input, reader.steps);
+    Ok(reader.out)
 }
 
 struct AvroReader<'a> {
@@ -76,16 +91,10 @@ impl<'a> AvroReader<'a> {
 
     fn scalar(&mut self, AvroType { kind, logical, .. }: &AvroType) -> Checked<()> {
         match kind {
-            AvroKind::Boolean => match self.input.array()? {
-                [0] => self.push("false"),
-                [1] => self.push("true"),
-                [other] => refuse!("a boolean must be 0 or 1, but is {other}"),
-            },
+            AvroKind::Boolean => self.input.boolean().map(|value| self.push(if value { "true" } else { "false" }))?,
             AvroKind::Int | AvroKind::Long => {
-                let number = self.input.zigzag()?;
-                if matches!(kind, AvroKind::Int) && i32::try_from(number).is_err() {
-                    refuse!("{number} is out of range for an int");
-                }
+                let number =
+                    if matches!(kind, AvroKind::Int) { self.input.int()?.into() } else { self.input.zigzag()? };
                 match logical {
                     Some(LogicalType::Time(time))
                         if self.is_readable()
@@ -104,11 +113,11 @@ impl<'a> AvroReader<'a> {
                 let number = f64::from_le_bytes(self.input.array()?);
                 self.push_float(number, &number);
             }
-            AvroKind::Bytes => self.length().and_then(|length| self.bytes(length, *logical))?,
+            AvroKind::Bytes => self.input.length().and_then(|length| self.bytes(length, *logical))?,
             AvroKind::Fixed(size) => self.bytes(*size, *logical)?,
             AvroKind::String => self.string().map(drop)?,
             AvroKind::Enum(declared) => {
-                let position = self.position(declared.symbols.len(), "symbols")?;
+                let position = self.input.position(declared.symbols.len(), "symbols")?;
                 self.push_quoted(&declared.symbols[position]);
             }
             _ => self.push("null"),
@@ -129,7 +138,7 @@ impl<'a> AvroReader<'a> {
     }
 
     fn union(&mut self, branches: &[usize], depth: usize) -> Checked<()> {
-        let id = branches[self.position(branches.len(), "branches")?];
+        let id = branches[self.input.position(branches.len(), "branches")?];
         let branch = &self.types[id];
         if matches!(branch.kind, AvroKind::Null) {
             return self.value(id, depth);
@@ -156,19 +165,12 @@ impl<'a> AvroReader<'a> {
         Ok(())
     }
 
-    /// Reads an array or a map. Each block has a count, and a negative count is followed by a size.
+    /// Reads an array or a map.
     fn blocks(&mut self, id: usize, is_map: bool, depth: usize) -> Checked<()> {
         self.push(if is_map { "{" } else { "[" });
         let mut index = 0;
-        loop {
-            let count = self.input.zigzag()?;
-            if count == 0 {
-                break;
-            }
-            if count < 0 {
-                self.length()?;
-            }
-            for _ in 0..count.unsigned_abs() {
+        while let count @ 1.. = self.input.block()? {
+            for _ in 0..count {
                 self.push(if index > 0 { "," } else { "" });
                 if is_map {
                     let key = self.string()?;
@@ -185,7 +187,7 @@ impl<'a> AvroReader<'a> {
     }
 
     fn string(&mut self) -> Checked<&'a str> {
-        let length = self.length()?;
+        let length = self.input.length()?;
         let text = utf8(self.input.take(length)?)?;
         self.check_escaped(text.as_bytes())?;
         self.push_quoted(text);
@@ -207,19 +209,6 @@ impl<'a> AvroReader<'a> {
         let json = logical.filter(|_| self.is_readable()).and_then(|it| readable(it, bytes)).unwrap_or_else(standard);
         json.write(&mut self.out, None);
         Ok(())
-    }
-
-    fn length(&mut self) -> Checked<u64> {
-        let length = self.input.zigzag()?;
-        u64::try_from(length).map_err(|_| InputFault::new(format!("the length {length} is negative")))
-    }
-
-    fn position(&mut self, count: usize, unit: &str) -> Checked<usize> {
-        let index = self.input.zigzag()?;
-        match usize::try_from(index) {
-            Ok(position) if position < count => Ok(position),
-            _ => refuse!("the index {index} is out of range for {count} {unit}"),
-        }
     }
 
     /// Checks that the output has room for `bytes` with their escapes, before it grows.

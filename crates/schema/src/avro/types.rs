@@ -32,6 +32,8 @@ pub(super) struct AvroType {
     pub(super) aliases: BTreeSet<String>,
     pub(super) kind: AvroKind,
     pub(super) logical: Option<LogicalType>,
+    /// Whether a string has a time with an offset. Only typed values depend on this.
+    pub(super) is_zoned_timestamp: bool,
 }
 
 pub(super) enum AvroKind {
@@ -83,7 +85,7 @@ impl AvroRecord {
 
 impl AvroType {
     pub(super) fn new(name: &str, kind: AvroKind) -> Self {
-        Self { name: name.to_owned(), aliases: BTreeSet::new(), kind, logical: None }
+        Self { name: name.to_owned(), aliases: BTreeSet::new(), kind, logical: None, is_zoned_timestamp: false }
     }
 
     pub(super) fn is_named(&self) -> bool {

@@ -11,17 +11,17 @@ use crate::error::excerpt;
 /// A set of JSON types. Each value has exactly one of them.
 pub(super) type TypeMask = u8;
 
-const NULL: TypeMask = 1;
-const BOOLEAN: TypeMask = 1 << 1;
+pub(super) const NULL: TypeMask = 1;
+pub(super) const BOOLEAN: TypeMask = 1 << 1;
 const INTEGER: TypeMask = 1 << 2;
 /// A number such as `1.0`, which is an integer after draft 4.
 const WHOLE_FLOAT: TypeMask = 1 << 3;
-const FRACTION: TypeMask = 1 << 4;
+pub(super) const FRACTION: TypeMask = 1 << 4;
 pub(super) const STRING: TypeMask = 1 << 5;
 pub(super) const ARRAY: TypeMask = 1 << 6;
 pub(super) const OBJECT: TypeMask = 1 << 7;
 pub(super) const ALL_TYPES: TypeMask = TypeMask::MAX;
-const NUMBER: TypeMask = INTEGER | WHOLE_FLOAT | FRACTION;
+pub(super) const NUMBER: TypeMask = INTEGER | WHOLE_FLOAT | FRACTION;
 
 const TYPE_NAMES: [(&str, TypeMask); 7] = [
     ("null", NULL),

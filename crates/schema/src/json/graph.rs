@@ -14,7 +14,8 @@ use super::documents::reference_fault;
 use crate::error::{Checked, refuse};
 use crate::limits::{CHAIN_MAX, DYNAMIC_LOOKUPS_MAX, SUBSCHEMAS_MAX};
 use crate::logical::LogicalType;
-use crate::logical::connect::logical_type_with;
+use crate::logical::connect::{ZONED_TIMESTAMP, logical_type_with};
+use crate::typed::TypedKind;
 
 /// The keywords that have no subschemas.
 const ASSERTIONS: &str = "const dependentRequired enum exclusiveMaximum exclusiveMinimum maxContains maxItems \
@@ -43,6 +44,8 @@ pub(super) struct SubschemaAnnotations {
     pub(super) has_default: bool,
     /// The type that Confluent's `JsonSchemaConverter` names in `title`.
     pub(super) logical: Option<LogicalType>,
+    /// The kind of the typed value for a string that is more than a text.
+    pub(super) string_kind: Option<TypedKind>,
 }
 
 #[derive(Default, PartialEq)]
@@ -117,7 +120,17 @@ impl Subschema {
 impl SubschemaAnnotations {
     fn of(schema: &Value) -> Self {
         let named = |title| logical_type_with(title, |key| schema["connect.parameters"][key].as_str());
-        Self { has_default: schema.get("default").is_some(), logical: schema["title"].as_str().and_then(named) }
+        let string_kind = match ["format", "title", "connect.type"].map(|keyword| schema[keyword].as_str()) {
+            [Some("date-time"), ..] | [_, Some(ZONED_TIMESTAMP), _] => Some(TypedKind::Timestamp),
+            [Some("date"), ..] => Some(TypedKind::Date),
+            [.., Some("bytes")] => Some(TypedKind::Bytes),
+            _ => None,
+        };
+        Self {
+            has_default: schema.get("default").is_some(),
+            logical: schema["title"].as_str().and_then(named),
+            string_kind,
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 //! `assertions` and `patterns`, and reports a `mismatch`. For a comparison, `shape` reduces two
 //! tables to a few kinds of nodes with `constraints`. `compatibility` and `structures` have the
 //! rules. `repair` removes harmless faults, and `dialects` translates patterns. `logical` finds the
-//! types of Kafka Connect.
+//! types of Kafka Connect. For tables, `typing` derives types, and `typed` converts data to them.
 
 mod assertions;
 mod compatibility;
@@ -20,6 +20,8 @@ mod patterns;
 mod repair;
 mod shape;
 mod structures;
+mod typed;
+mod typing;
 mod validation;
 
 use serde_json::Value;
@@ -34,6 +36,7 @@ use crate::format::{CompatibilityPolicy, JsonStyle, ReferencedText, ValueNotatio
 use crate::limits::DEPTH_MAX;
 use crate::logical::connect::LogicalPlaces;
 use crate::text::{CommentSyntax, JsonTree, check_json_size, minified, without_comments};
+use crate::typed::{TypedBudget, TypedField, TypedValue};
 
 /// A valid JSON Schema with its references.
 pub(crate) struct JsonSchema {
@@ -96,6 +99,15 @@ impl JsonSchema {
         let mut json = JsonTree::parse_data(utf8(payload)?)?;
         logical.make_readable(&mut json);
         Ok(json.compact())
+    }
+
+    pub(crate) fn typed_root(&self) -> TypedField {
+        typing::root(&self.compiled.graph)
+    }
+
+    pub(crate) fn decode_typed(&self, root: &TypedField, payload: &[u8]) -> Checked<TypedValue<'static>> {
+        self.check(payload)?;
+        typed::convert(root, JsonTree::parse_data(utf8(payload)?)?, &mut TypedBudget::new(payload))
     }
 
     pub(crate) fn encode(&self, json: &str, notation: Option<ValueNotation>) -> Checked<Vec<u8>> {

@@ -12,6 +12,9 @@ use crate::error::{Checked, refuse};
 use crate::format::ValueNotation;
 use crate::text::JsonTree;
 
+/// The name of Debezium's strings that have a time with an offset.
+pub(crate) const ZONED_TIMESTAMP: &str = "io.debezium.time.ZonedTimestamp";
+
 /// Returns the type with this name. `parameters` are those of Connect's schema.
 pub(crate) fn logical_type(name: &str, parameters: Option<&JsonTree>) -> Option<LogicalType> {
     logical_type_with(name, |key| parameters?.get(key)?.as_str())
@@ -186,6 +189,6 @@ fn readable(logical: LogicalType, value: &JsonTree) -> Option<JsonTree> {
     }
 }
 
-fn from_base64(value: &JsonTree) -> Option<Vec<u8>> {
+pub(crate) fn from_base64(value: &JsonTree) -> Option<Vec<u8>> {
     STANDARD.decode(value.as_str()?).ok()
 }

@@ -36,7 +36,12 @@ pub(super) struct FieldLayout {
     pub(super) number: u32,
     pub(super) name: String,
     pub(super) encoding: FieldEncoding,
+    pub(super) kind: Kind,
     pub(super) cardinality: Cardinality,
+    /// Whether an absent field differs from one with the default value.
+    pub(super) has_presence: bool,
+    /// The position of the field's oneof in its message.
+    pub(super) oneof: Option<i32>,
     /// The values as which one occurrence counts. A decoder clears the other fields of its oneof.
     pub(super) weight: usize,
 }
@@ -123,12 +128,17 @@ impl MessageLayout {
     fn new(descriptor: MessageDescriptor, ids: &BTreeMap<String, usize>) -> Self {
         let layout = |number, name: &str, kind: Kind, is_group, cardinality, oneof_fields: usize| {
             let encoding = FieldEncoding::of(&kind, is_group, ids);
-            FieldLayout { number, name: name.to_owned(), encoding, cardinality, weight: 1 + oneof_fields / 16 }
+            let (name, weight) = (name.to_owned(), 1 + oneof_fields / 16);
+            FieldLayout { number, name, encoding, kind, cardinality, has_presence: true, oneof: None, weight }
         };
         let mut fields = Vec::new();
         for it in descriptor.fields() {
             let oneof_fields = it.containing_oneof().map_or(0, |oneof| oneof.fields().len());
-            fields.push(layout(it.number(), it.name(), it.kind(), it.is_group(), it.cardinality(), oneof_fields));
+            fields.push(FieldLayout {
+                has_presence: it.supports_presence(),
+                oneof: it.field_descriptor_proto().oneof_index,
+                ..layout(it.number(), it.name(), it.kind(), it.is_group(), it.cardinality(), oneof_fields)
+            });
         }
         for it in descriptor.extensions() {
             let searched = descriptor.extensions().len();
@@ -147,6 +157,13 @@ impl MessageLayout {
 
     pub(super) fn is_any(&self) -> bool {
         self.descriptor.full_name() == "google.protobuf.Any"
+    }
+}
+
+impl FieldLayout {
+    /// Returns the id of the field's message, unless it is a scalar.
+    pub(super) fn message(&self) -> Option<usize> {
+        if let FieldEncoding::Message(id) | FieldEncoding::Group(id) = self.encoding { Some(id) } else { None }
     }
 }
 

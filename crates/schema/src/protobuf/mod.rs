@@ -5,6 +5,7 @@
 //! an `adaptation`. `printer` writes the canonical text, with `options` and `names`. For data,
 //! `layout` is a table of the messages, `wire` reads binary messages, `mapping` converts them to
 //! and from JSON, and `readable` converts logical types. `compatibility` compares two schemas.
+//! `typed` decodes data for tables.
 
 mod adaptation;
 mod builtin;
@@ -20,6 +21,7 @@ mod readable;
 mod source;
 mod syntax;
 mod text;
+mod typed;
 mod wire;
 
 use base64::Engine;
@@ -28,9 +30,10 @@ use base64::engine::general_purpose::STANDARD;
 use self::layout::MessageLayouts;
 use self::linker::LinkedFile;
 use self::printer::DeclarationOrder;
-use crate::error::{Checked, InputFault};
+use crate::error::{Checked, InputFault, refuse};
 use crate::format::{JsonStyle, ReferencedText, ValueNotation};
 use crate::limits::TEXT_BYTES_MAX;
+use crate::typed::{TypedField, TypedValue};
 
 /// A valid Protobuf file with its imports.
 pub(crate) struct ProtobufSchema {
@@ -92,6 +95,21 @@ impl ProtobufSchema {
     pub(crate) fn decode(&self, payload: &[u8], style: JsonStyle) -> Checked<String> {
         let (id, message) = self.layouts.split_indexes(payload)?;
         mapping::decode(&self.layouts, id, message, style)
+    }
+
+    pub(crate) fn split_indexes<'a>(&self, payload: &'a [u8]) -> Checked<(usize, &'a [u8])> {
+        self.layouts.split_indexes(payload)
+    }
+
+    pub(crate) fn typed_root(&self, id: usize) -> TypedField {
+        typed::root(&self.layouts, id)
+    }
+
+    pub(crate) fn decode_typed<'a>(&self, id: usize, root: &TypedField, payload: &'a [u8]) -> Checked<TypedValue<'a>> {
+        match self.layouts.split_indexes(payload)? {
+            (named, message) if named == id => typed::decode(&self.layouts, id, root, message),
+            _ => refuse!("the payload names another message of the schema"),
+        }
     }
 
     pub(crate) fn encode(

@@ -3,6 +3,8 @@
 //! A message is a sequence of *occurrences*. Each one is a tag, with the number of a field and a
 //! wire type, and a value whose end the wire type determines.
 
+use std::collections::BTreeMap;
+
 use prost_reflect::Cardinality;
 
 use super::layout::{FieldEncoding, FieldLayout, MessageLayout, MessageLayouts};
@@ -155,6 +157,22 @@ fn check_field(
         (_, wire_type) => refuse!("the wire type {wire_type} does not match the type of the field"),
     }
     Ok(())
+}
+
+/// Returns the values of each field of a message that consists of `pieces`. A field of a oneof
+/// removes the values of the other fields before it.
+pub(super) fn field_values<'a>(layout: &MessageLayout, pieces: &[&'a [u8]]) -> Checked<Vec<Vec<&'a [u8]>>> {
+    let (mut values, mut chosen) = (vec![Vec::new(); layout.fields.len()], BTreeMap::new());
+    for occurrence in pieces.iter().flat_map(|piece| occurrences(piece)) {
+        let FieldOccurrence { number, value, .. } = occurrence?;
+        let Ok(position) = layout.fields.binary_search_by_key(&number, |field| field.number) else { continue };
+        let previous = layout.fields[position].oneof.and_then(|oneof| chosen.insert(oneof, position));
+        if let Some(previous) = previous.filter(|previous| *previous != position) {
+            values[previous].clear();
+        }
+        values[position].push(value);
+    }
+    Ok(values)
 }
 
 /// Returns the last value of a field with a varint.

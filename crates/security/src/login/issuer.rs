@@ -59,6 +59,17 @@ pub struct IssuerClient {
 }
 
 impl IssuerClient {
+    /// Creates an account. `trusted` replaces the certificate authorities of the machine.
+    pub fn new(
+        url: String,
+        id: &str,
+        secret: &str,
+        scope: Option<String>,
+        trusted: Option<Vec<CertificateDer<'static>>>,
+    ) -> IssuerClient {
+        IssuerClient { url, id: id.to_owned(), secret: secret.to_owned().into(), scope, encodes_header: false, trusted }
+    }
+
     /// Returns the request for a token.
     pub fn request(&self) -> IssuerRequest {
         let pair = Zeroizing::new(match self.encodes_header {
@@ -98,7 +109,7 @@ impl IssuerResponse {
 }
 
 /// Encodes all bytes except the unreserved ones of RFC 3986, and those in `kept`.
-pub(super) fn percent_encoded(text: &str, kept: &[u8]) -> String {
+pub fn percent_encoded(text: &str, kept: &[u8]) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) || kept.contains(&byte) {

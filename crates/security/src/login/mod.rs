@@ -19,8 +19,8 @@ mod tests;
 mod token;
 
 pub use aws::{AwsIdentity, AwsRole, check_region, msk_token, region_of_host};
-pub use issuer::{IssuerClient, IssuerRequest, IssuerResponse};
+pub use issuer::{IssuerClient, IssuerRequest, IssuerResponse, percent_encoded};
 pub use plan::{BearerSource, LoginError, LoginPlan, file_of_url, uses_iam, uses_kerberos};
 pub use profile::{AwsProfile, AwsProfiles};
-pub use signature::AwsKeys;
+pub use signature::{AwsHttpRequest, AwsKeys};
 pub use token::BearerToken;

@@ -1,4 +1,4 @@
-//! Signs a URL with Amazon's Signature Version 4.
+//! Signs URLs and requests with Amazon's Signature Version 4.
 
 use std::time::Duration;
 
@@ -31,6 +31,20 @@ pub(super) struct AwsCall<'a> {
     pub(super) parameters: &'a [(&'a str, &'a str)],
 }
 
+/// A request to a service other than S3, whose signature travels in headers.
+pub struct AwsHttpRequest<'a> {
+    /// The name of the service in signatures.
+    pub service: &'a str,
+    /// The region of the service.
+    pub region: &'a str,
+    /// The HTTP method.
+    pub method: &'a str,
+    /// The URL as it is sent. Its parameters are sorted, and encoded with [`percent_encoded`].
+    pub url: &'a str,
+    /// The body.
+    pub body: &'a [u8],
+}
+
 impl AwsKeys {
     /// Creates keys. Temporary ones have a session token.
     pub fn new(id: &str, secret: &str, session_token: Option<&str>) -> AwsKeys {
@@ -40,9 +54,7 @@ impl AwsKeys {
 
     /// Returns the URL of `call`, with its signature in the query.
     pub(super) fn sign(&self, call: &AwsCall<'_>, unix_ms: i64) -> String {
-        let now = Timestamp::from_millisecond(unix_ms).unwrap_or(Timestamp::MAX);
-        let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();
-        let scope = format!("{}/{}/{}/aws4_request", now.strftime("%Y%m%d"), call.region, call.service);
+        let (time, scope) = time_and_scope(unix_ms, call.region, call.service);
         let (credential, lifetime) = (format!("{}/{scope}", self.id), SIGNATURE_LIFETIME.as_secs().to_string());
         let mut parameters = call.parameters.to_vec();
         parameters.extend([
@@ -57,12 +69,42 @@ impl AwsKeys {
 
         parameters.sort_unstable();
         let host = call.origin.split_once("://").map_or(call.origin, |(_, host)| host);
-        let canonical = format!("GET\n/\n{}\nhost:{host}\n\nhost\n{}", query(&parameters), sha256(""));
-        let signed = format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(&canonical));
+        let canonical = format!("GET\n/\n{}\nhost:{host}\n\nhost\n{}", query(&parameters), sha256(b""));
+        format!("{url}&X-Amz-Signature={}", self.signature(&time, &scope, &canonical))
+    }
+
+    /// Returns the headers that sign `request`, in addition to `Host`.
+    pub fn signing_headers(&self, request: &AwsHttpRequest<'_>, unix_ms: i64) -> Vec<(&'static str, String)> {
+        let (time, scope) = time_and_scope(unix_ms, request.region, request.service);
+        let rest = request.url.split_once("://").map_or(request.url, |(_, rest)| rest);
+        let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+        let content = sha256(request.body);
+        let mut headers = vec![("x-amz-content-sha256", content.clone()), ("x-amz-date", time.clone())];
+        headers.extend(self.session_token.as_ref().map(|token| ("x-amz-security-token", token.as_str().to_owned())));
+        let names = headers.iter().fold("host".to_owned(), |names, (name, _)| format!("{names};{name}"));
+        let lines = String::from_iter(headers.iter().map(|(name, value)| format!("{name}:{value}\n")));
+        // These services encode the path a second time.
+        let (method, path) = (request.method, percent_encoded(path, b"/"));
+        let canonical = format!("{method}\n/{path}\n{query}\nhost:{host}\n{lines}\n{names}\n{content}");
+        let (id, signature) = (&self.id, self.signature(&time, &scope, &canonical));
+        let proof = format!("{ALGORITHM} Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
+        headers.push(("authorization", proof));
+        headers
+    }
+
+    fn signature(&self, time: &str, scope: &str, canonical: &str) -> String {
+        let signed = format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(canonical.as_bytes()));
         let first_key = Zeroizing::new(format!("AWS4{}", *self.secret).into_bytes());
         let key = scope.split('/').fold(first_key, |key, part| hmac_sha256(&key, part));
-        format!("{url}&X-Amz-Signature={}", hex(&hmac_sha256(&key, &signed)))
+        hex(&hmac_sha256(&key, &signed))
     }
+}
+
+fn time_and_scope(unix_ms: i64, region: &str, service: &str) -> (String, String) {
+    let now = Timestamp::from_millisecond(unix_ms).unwrap_or(Timestamp::MAX);
+    let scope = format!("{}/{region}/{service}/aws4_request", now.strftime("%Y%m%d"));
+    (now.strftime("%Y%m%dT%H%M%SZ").to_string(), scope)
 }
 
 fn query(parameters: &[(&str, &str)]) -> String {
@@ -73,8 +115,8 @@ fn hmac_sha256(key: &[u8], text: &str) -> Zeroizing<Vec<u8>> {
     Zeroizing::new(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), text.as_bytes()).as_ref().to_vec())
 }
 
-fn sha256(text: &str) -> String {
-    hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
+fn sha256(bytes: &[u8]) -> String {
+    hex(digest::digest(&digest::SHA256, bytes).as_ref())
 }
 
 fn hex(bytes: &[u8]) -> String {

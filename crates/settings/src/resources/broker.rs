@@ -75,7 +75,12 @@ impl BrokerConfig {
     /// Returns the number of partitions that the internal topics have together.
     pub fn internal_partitions(&self) -> u64 {
         let coordinators = self.offsets_topic_num_partitions as u64 + self.transaction_state_log_num_partitions as u64;
-        coordinators + u64::from(self.audit_enable)
+        coordinators + u64::from(self.audit_enable) + u64::from(self.has_built_in_catalog())
+    }
+
+    /// Returns whether the brokers can have tables, and keep their catalog themselves.
+    pub fn has_built_in_catalog(&self) -> bool {
+        self.iceberg_storage_url.is_some() && self.iceberg_catalog_url.is_none()
     }
 
     /// Interval at which a shard checks its logs for retention and compaction: the shorter of the

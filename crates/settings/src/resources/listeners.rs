@@ -31,6 +31,7 @@ impl BrokerConfig {
             ("admin", self.admin_tls_enable),
             ("registry", self.registry_tls_enable),
             ("proxy", self.proxy_tls_enable),
+            ("iceberg", self.iceberg_tls_enable),
         ];
         all.into_iter().filter_map(|(name, has_tls)| has_tls.then_some(name))
     }

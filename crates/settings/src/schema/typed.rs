@@ -4,8 +4,8 @@ use ailurus_model::TimestampType;
 
 use crate::schema::setting::ConfigType;
 use crate::schema::value::{
-    AddressLimit, CleanupPolicy, CompressionType, Endpoint, IoBackend, IsolationLevel, MigrationPolicy, OffsetReset,
-    list,
+    AddressLimit, CleanupPolicy, CompressionType, Endpoint, IcebergMode, IoBackend, IsolationLevel, MigrationPolicy,
+    OffsetReset, list,
 };
 
 /// A type that the value of a setting can have.
@@ -141,6 +141,18 @@ impl Typed for MigrationPolicy {
             "downgrade" => MigrationPolicy::Downgrade,
             "disabled" => MigrationPolicy::Disabled,
             _ => MigrationPolicy::Bidirectional,
+        }
+    }
+}
+
+impl Typed for IcebergMode {
+    const KIND: ConfigType = ConfigType::String;
+
+    fn read(_: &str, text: Option<String>) -> Self {
+        match text.as_deref() {
+            Some("raw") => IcebergMode::Raw,
+            Some("schema") => IcebergMode::Schema,
+            _ => IcebergMode::None,
         }
     }
 }

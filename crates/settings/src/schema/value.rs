@@ -35,6 +35,17 @@ pub enum CompressionType {
     Zstd,
 }
 
+/// The columns of a topic's Iceberg table.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum IcebergMode {
+    /// The topic has no table.
+    None,
+    /// The value is one column of bytes.
+    Raw,
+    /// The value's schema in the registry determines the columns.
+    Schema,
+}
+
 /// The I/O driver to use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum IoBackend {

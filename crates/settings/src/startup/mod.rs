@@ -76,6 +76,7 @@ impl BrokerSettings {
             return Err(Invalid { name: "group.share.max.share.sessions".into(), reason }.into());
         }
         check_totals(&config)?;
+        crate::resources::catalog::check(&config)?;
         TopicRules::new(self, &config)?;
         listeners::check(self, &config)?;
         group::check_defaults(self)?;

@@ -287,6 +287,40 @@ settings! {
     storage_kept_max_bytes: i64 = "storage.kept.max.bytes" { unit: Bytes, default: Some("17179869184"), valid: AtLeast(0), example: "68719476736" }
     "Maximum size of unflushed appends, per shard, up to which appends to topics with `write.caching` are acknowledged from memory. Beyond it, they are acknowledged after their flush. So this value limits how much a crash can lose. When a quarter of it is reached, the appends are flushed without waiting for `flush.ms`. By default a part of `memory.bytes`, at most the value shown here."
     storage_write_caching_max_bytes: i64 = "storage.write.caching.max.bytes" { unit: Bytes, default: Some("16777216"), valid: AtLeast(1 << 16), example: "4194304" }
+    "The object store for [Iceberg tables](../operations/tables.md), in the forms of `remote.storage.url`. All brokers of a cluster name the same place."
+    iceberg_storage_url: Option<String> = "iceberg.storage.url" { example: "s3://lake/tables" }
+    "Memory for writing and merging the files of tables, per shard. By default a part of `memory.bytes`, at most the value shown here."
+    iceberg_memory_bytes: i64 = "iceberg.memory.bytes" { unit: Bytes, default: Some("536870912"), valid: AtLeast(8 << 20), example: "134217728" }
+    "Address on which the broker serves [the built-in catalog](../operations/table-catalogs.md) to readers of tables. If unset, it does not. With `iceberg.storage.url`, `--mode dev` uses port 8181 on the host of the first of `listeners`."
+    iceberg_listener: Option<String> = "iceberg.listener" { example: "0.0.0.0:8181" }
+    "The URL at which clients reach `iceberg.listener` through a reverse proxy. Its host may be used without credentials."
+    iceberg_advertised_url: Option<String> = "iceberg.advertised.url" { valid: HttpUrl, example: "https://kafka.example.net/catalog" }
+    "Whether `iceberg.listener` uses TLS, with the settings `ssl.*`. The prefix `listener.name.iceberg.` overrides them."
+    iceberg_tls_enable: bool = "iceberg.tls.enable" { default: Some("false"), example: "true" }
+    "The namespace of the tables. That of rejected records has `_rejected` appended. In an external catalog, dots separate its levels."
+    iceberg_catalog_namespace: String = "iceberg.catalog.namespace" { default: Some("kafka"), example: "events" }
+    "The URL of an external REST catalog, without `/v1`. If unset, the tables are in the built-in catalog."
+    iceberg_catalog_url: Option<String> = "iceberg.catalog.url" { valid: HttpUrl, example: "https://polaris.example.net/api/catalog" }
+    "The warehouse in the external catalog."
+    iceberg_catalog_warehouse: Option<String> = "iceberg.catalog.warehouse" { example: "lake" }
+    "Whether the external catalog chooses the folder of a new table. That folder must be below `iceberg.storage.url`."
+    iceberg_catalog_chooses_location: bool = "iceberg.catalog.chooses.location" { default: Some("false"), example: "true" }
+    "A PEM file with the certificate authorities of the external catalog and of its issuer of tokens. If unset, those of the machine."
+    iceberg_catalog_ssl_ca_location: Option<String> = "iceberg.catalog.ssl.ca.location" { example: "/etc/ailurus/catalog-ca.pem" }
+    "A fixed bearer token for the external catalog."
+    iceberg_catalog_token: Option<Secret> = "iceberg.catalog.token" {}
+    "The OAuth client as which the broker obtains tokens for the external catalog."
+    iceberg_catalog_oauth_client_id: Option<String> = "iceberg.catalog.oauth.client.id" { example: "ailurus" }
+    "The secret of `iceberg.catalog.oauth.client.id`."
+    iceberg_catalog_oauth_client_secret: Option<Secret> = "iceberg.catalog.oauth.client.secret" {}
+    "The endpoint that issues tokens for the external catalog. If unset, `/v1/oauth/tokens` below `iceberg.catalog.url`."
+    iceberg_catalog_oauth_url: Option<String> = "iceberg.catalog.oauth.url" { valid: HttpUrl, example: "https://login.example.net/oauth2/token" }
+    "The scope of the tokens for the external catalog."
+    iceberg_catalog_oauth_scope: Option<String> = "iceberg.catalog.oauth.scope" { example: "PRINCIPAL_ROLE:ALL" }
+    "If set, requests to the external catalog are signed for this region of AWS, with the keys of the broker's machine."
+    iceberg_catalog_sigv4_region: Option<String> = "iceberg.catalog.sigv4.region" { example: "eu-west-1" }
+    "The name of the service in the signatures for the external catalog."
+    iceberg_catalog_sigv4_service: String = "iceberg.catalog.sigv4.service" { default: Some("glue"), example: "execute-api" }
     "The object store for tiered topics: `s3://bucket/prefix`, `gs://bucket/prefix`, `az://container/prefix` or `file:///folder`. All brokers of a cluster name the same place, and no other cluster does."
     remote_storage_url: Option<String> = "remote.storage.url" { example: "s3://events/production" }
     "Whether the brokers only read the object store. Such a cluster restores and serves the topics of another one, which keeps running."

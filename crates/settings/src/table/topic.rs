@@ -6,7 +6,7 @@ use super::settings;
 use crate::schema::setting::Scope;
 use crate::schema::setting::Unit::*;
 use crate::schema::setting::Valid::*;
-use crate::schema::value::{CleanupPolicy, CompressionType};
+use crate::schema::value::{CleanupPolicy, CompressionType, IcebergMode};
 
 const HOUR: i64 = 3_600_000;
 const MINUTE: i64 = 60_000;
@@ -173,6 +173,22 @@ settings! {
     schema_validation_context: Option<String> = "confluent.schema.validation.context.name" { unlisted: true, example: "payments" }
     "Whether the keys and values that must carry a schema must also decode with it."
     schema_validation_decode: bool = "schema.validation.decode" { default: Some("false"), unlisted: true, example: "true" }
+    "Whether the topic is also [an Iceberg table](../operations/tables.md). With `raw` the value is one column of bytes. With `schema` its schema in the registry determines the columns. With `none` an existing table stays, and gets no further rows."
+    iceberg_mode: IcebergMode = "iceberg.mode" { default: Some("none"), valid: OneOf(&["none", "raw", "schema"]), unlisted: true, example: "schema" }
+    "Time within which a record should be in the table. A lower value causes more commits and smaller files."
+    iceberg_target_lag_ms: i64 = "iceberg.target.lag.ms" { unit: Milliseconds, default: Some("10000"), valid: Between(10, 900_000), unlisted: true, example: "60000" }
+    "The partitioning of the table: a list of columns, each alone or in `year()`, `month()`, `day()`, `hour()`, `bucket(N, column)` or `truncate(N, column)`. A change applies to new files."
+    iceberg_partition_by: String = "iceberg.partition.by" { default: Some(""), unlisted: true, example: "day(timestamp),region" }
+    "Longest time for which retention and compaction wait until a record is in the table. On a nearly full disk they wait for 30 s at most."
+    iceberg_hold_max_ms: i64 = "iceberg.hold.max.ms" { unit: Milliseconds, default: Some("604800000"), valid: AtLeast(0), unlisted: true, example: "86400000" }
+    "Whether the brokers merge the table's small files, expire its snapshots and delete its unused files. Turn it off if the catalog does this."
+    iceberg_maintenance_enable: bool = "iceberg.maintenance.enable" { default: Some("true"), unlisted: true, example: "false" }
+    "Size up to which the data files of the table are merged, as far as `iceberg.memory.bytes` allows."
+    iceberg_target_file_bytes: i64 = "iceberg.target.file.bytes" { unit: Bytes, default: Some("134217728"), valid: Between(1024, 1 << 30), unlisted: true, example: "67108864" }
+    "Time after which a replaced snapshot of the table expires."
+    iceberg_snapshot_retention_ms: i64 = "iceberg.snapshot.retention.ms" { unit: Milliseconds, default: Some("3600000"), valid: AtLeast(0), unlisted: true, example: "600000" }
+    "Time for which a file of the table stays in the store after no snapshot needs it any more."
+    iceberg_delete_delay_ms: i64 = "iceberg.delete.delay.ms" { unit: Milliseconds, default: Some("86400000"), valid: AtLeast(0), unlisted: true, example: "3600000" }
     "Whether the topic `_schemas` holds the brokers' own schema registry. Clients can then neither write to it nor delete it. No other topic can have this setting."
     registry_managed: bool = "registry.managed" { default: Some("false"), unlisted: true, example: "true" }
 }

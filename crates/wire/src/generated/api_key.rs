@@ -211,6 +211,14 @@ pub enum ApiKey {
     UploadStore = 30019,
     /// Only Ailurus has this request. It lists the slow or the sampled requests of one broker.
     DescribeSlowRequests = 30020,
+    /// Only Ailurus has this request. It lists or loads the Iceberg tables of the built-in catalog.
+    ReadCatalog = 30021,
+    /// Only Ailurus has this request. It describes the Iceberg tables of topics, and how readers
+    /// find them.
+    DescribeTables = 30022,
+    /// Only Ailurus has this request. It converts the rejected records of a topic's Iceberg table
+    /// again, or changes the table's entry in the catalog.
+    AlterTable = 30023,
 }
 
 impl ApiKey {
@@ -305,12 +313,15 @@ impl ApiKey {
         ApiKey::VerifyMirror,
         ApiKey::UploadStore,
         ApiKey::DescribeSlowRequests,
+        ApiKey::ReadCatalog,
+        ApiKey::DescribeTables,
+        ApiKey::AlterTable,
     ];
 }
 
 /// The rows of the message table, in the order of [`ApiKey::ALL`].
         #[rustfmt::skip]
-        pub(crate) const FACTS: &[Facts; 89] = &[
+        pub(crate) const FACTS: &[Facts; 92] = &[
 Facts { name: "Produce", versions: (3, 13), advertised: (0, 13), flexible: Some(9), is_private: false },
 Facts { name: "Fetch", versions: (4, 18), advertised: (4, 18), flexible: Some(12), is_private: false },
 Facts { name: "ListOffsets", versions: (1, 11), advertised: (1, 11), flexible: Some(6), is_private: false },
@@ -400,4 +411,7 @@ Facts { name: "DescribeMirrors", versions: (0, 0), advertised: (0, 0), flexible:
 Facts { name: "VerifyMirror", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 Facts { name: "UploadStore", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 Facts { name: "DescribeSlowRequests", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
+Facts { name: "ReadCatalog", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
+Facts { name: "DescribeTables", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
+Facts { name: "AlterTable", versions: (0, 0), advertised: (0, 0), flexible: Some(0), is_private: true },
 ];

@@ -10,6 +10,7 @@ pub mod alter_partition_reassignments;
 pub mod alter_replica_log_dirs;
 pub mod alter_roles;
 pub mod alter_share_group_offsets;
+pub mod alter_table;
 pub mod alter_user_scram_credentials;
 pub(crate) mod api_key;
 pub mod api_versions;
@@ -39,6 +40,7 @@ pub mod describe_quorum;
 pub mod describe_roles;
 pub mod describe_share_group_offsets;
 pub mod describe_slow_requests;
+pub mod describe_tables;
 pub mod describe_throttling;
 pub mod describe_topic_partitions;
 pub mod describe_transactions;
@@ -68,6 +70,7 @@ pub mod offset_fetch;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod push_telemetry;
+pub mod read_catalog;
 pub mod recover_partition;
 pub mod renew_delegation_token;
 pub mod restore_store;
@@ -186,6 +189,9 @@ DescribeMirrors describe_mirrors DescribeMirrorsRequest DescribeMirrorsResponse,
 VerifyMirror verify_mirror VerifyMirrorRequest VerifyMirrorResponse,
 UploadStore upload_store UploadStoreRequest UploadStoreResponse,
 DescribeSlowRequests describe_slow_requests DescribeSlowRequestsRequest DescribeSlowRequestsResponse,
+ReadCatalog read_catalog ReadCatalogRequest ReadCatalogResponse,
+DescribeTables describe_tables DescribeTablesRequest DescribeTablesResponse,
+AlterTable alter_table AlterTableRequest AlterTableResponse,
 
                 }
             };

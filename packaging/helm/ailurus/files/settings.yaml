@@ -124,6 +124,23 @@ settings:
   - group.streams.rack.aware.assignment.tags
   - group.streams.session.timeout.ms
   - group.streams.task.offset.interval.ms
+  - iceberg.advertised.url
+  - iceberg.catalog.chooses.location
+  - iceberg.catalog.namespace
+  - iceberg.catalog.oauth.client.id
+  - iceberg.catalog.oauth.client.secret
+  - iceberg.catalog.oauth.scope
+  - iceberg.catalog.oauth.url
+  - iceberg.catalog.sigv4.region
+  - iceberg.catalog.sigv4.service
+  - iceberg.catalog.ssl.ca.location
+  - iceberg.catalog.token
+  - iceberg.catalog.url
+  - iceberg.catalog.warehouse
+  - iceberg.listener
+  - iceberg.memory.bytes
+  - iceberg.storage.url
+  - iceberg.tls.enable
   - inter.broker.listener.name
   - inter.broker.protocol.version
   - io.backend

@@ -11,7 +11,7 @@ the flat map. A name may begin like one of Kafka's settings without effect, unle
 {{- end -}}
 {{- range $name, $value := .settings -}}
   {{- $isOverride := false -}}
-  {{- if regexMatch "^listener\\.name\\.(?i:internal|external|cluster|admin|registry|proxy)\\." $name -}}
+  {{- if regexMatch "^listener\\.name\\.(?i:internal|external|cluster|admin|registry|proxy|iceberg)\\." $name -}}
     {{- range $known.settings }}{{ if hasSuffix (printf ".%s" .) $name }}{{ $isOverride = true }}{{ end }}{{ end -}}
   {{- end -}}
   {{- if not (or $isOverride (has $name $known.settings)) -}}

@@ -1,6 +1,6 @@
 {{/*
-The console, the schema registry and the HTTP proxy. `helm upgrade --reuse-values` omits the defaults
-of values that the installed chart lacks, so each of them may be absent.
+The console, the schema registry, the HTTP proxy and the catalog of tables. `helm upgrade --reuse-values`
+omits the defaults of values that the installed chart lacks, so each of them may be absent.
 */}}
 
 {{/* Returns a text if the admin port has TLS. */}}
@@ -18,7 +18,7 @@ of values that the installed chart lacks, so each of them may be absent.
 {{/* Adds the settings of the HTTP ports to the map `into`. `root` has the values. */}}
 {{- define "ailurus.httpSettings" -}}
 {{- $values := .root.Values -}}
-{{- range $name, $port := dict "registry" 8081 "proxy" 8082 -}}
+{{- range $name, $port := dict "registry" 8081 "proxy" 8082 "iceberg" 8181 -}}
   {{- if (index $values $name).enabled -}}
     {{- $defaults := dict (printf "%s.listener" $name) (printf "%s:%d" (include "ailurus.anyAddress" $.root) $port) -}}
     {{- if $values.tls.enabled -}}
@@ -41,7 +41,7 @@ of values that the installed chart lacks, so each of them may be absent.
 {{- end -}}
 
 {{/*
-The name, the port, the scheme and the Ingress of the registry and of the proxy, as a JSON array. It
+The name, the port, the scheme and the Ingress of registry, proxy and catalog, as a JSON array. It
 has those that listen beyond the loopback address, also if only `config` turns them on, unless such a
 port lacks the TLS of the other ports.
 */}}
@@ -51,7 +51,7 @@ port lacks the TLS of the other ports.
 {{- include "ailurus.httpSettings" (dict "root" . "into" $settings) -}}
 {{- $ports := list -}}
 {{- $taken := list 7092 9092 9644 (ternary 9094 0 .Values.external.enabled) -}}
-{{- range $name := list "registry" "proxy" -}}
+{{- range $name := list "registry" "proxy" "iceberg" -}}
   {{- $address := get $settings (printf "%s.listener" $name) | toString | trim -}}
   {{- $port := regexFind "[0-9]+$" $address | atoi -}}
   {{- $ingress := (index $.Values $name).ingress | default dict -}}

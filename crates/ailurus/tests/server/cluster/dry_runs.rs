@@ -36,6 +36,7 @@ fn every_dry_run_predicts_its_real_run_and_changes_nothing() {
             rights,
             schemas,
             mirrors,
+            tables,
             content,
             a_restore,
             an_upgrade,
@@ -215,6 +216,18 @@ fn mirrors(compared: &Compared) {
             scene.compare(&["0 mirror promote m --topics t --quiet 50ms", "0 mirror remove m --delete-topics --yes"]);
             assert_eq!(scene.broker.out(&words("consume t -e")), "a\n");
         });
+    });
+}
+
+fn tables(compared: &Compared) {
+    let store = format!("-s iceberg.storage.url=file://{}", fresh("dry-run-tables-store").display());
+    alone("tables", &format!("{store} {WITH_AUTHORIZER}"), compared, |scene| {
+        for topic in ["t", "guarded"] {
+            scene.prepare(&format!("topic create {topic} -c iceberg.mode=raw -c iceberg.target.lag.ms=200"));
+            until("the table exists", || scene.broker.json(&["table", "describe", topic])["state"] == "following");
+        }
+        scene.prepare("acl add --allow User:ANONYMOUS --topic guarded --operation describe");
+        scene.compare(&["1 table drop missing --yes", "1 table drop guarded --yes", "0 table drop t --yes"]);
     });
 }
 

@@ -10,11 +10,11 @@ use crate::connections::admin_access::{KEYS, TOKEN, has, issue, records, status_
 use crate::support::{BINARY, fresh, until};
 
 /// The headers for root:hunter2, root:hunter3 and ann:first.
-const ROOT: &str = "authorization: Basic cm9vdDpodW50ZXIy\r\n";
+pub(super) const ROOT: &str = "authorization: Basic cm9vdDpodW50ZXIy\r\n";
 const WRONG: &str = "authorization: Basic cm9vdDpodW50ZXIz\r\n";
 const ANN: &str = "authorization: Basic YW5uOmZpcnN0\r\n";
 
-const SECURED: &str = "-s sasl.bootstrap.user=root -s sasl.bootstrap.password=hunter2 -s audit.enable=true \
+pub(super) const SECURED: &str = "-s sasl.bootstrap.user=root -s sasl.bootstrap.password=hunter2 -s audit.enable=true \
     -s authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 #[test]

@@ -1,7 +1,8 @@
-//! Tests of the listeners of the schema registry and the HTTP proxy, with real HTTP.
+//! Tests of the listeners of the schema registry, the HTTP proxy and the catalog, with real HTTP.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, reason = "tests look at the brokers from outside")]
 
 mod access;
+mod catalog;
 mod cluster;
 mod consumers;
 mod http;

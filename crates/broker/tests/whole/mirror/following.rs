@@ -8,7 +8,8 @@ use ailurus_security::acl::{Acl, Operation, ResourceType};
 use ailurus_wire::offset_commit::{OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use serde_json::json;
 
-use super::side::{with_settings, with_two};
+use super::side::{MirrorSide, with_settings, with_two};
+use super::stage::on_stage;
 use super::*;
 use crate::registry::{get, record, register};
 use crate::streams;
@@ -367,5 +368,22 @@ fn the_dry_run_names_rights_that_differ_and_leaves_out_the_topics_of_vendors() {
         for text in ["allow.everyone.if.no.acl.found is true on the source and false here", "user User:root"] {
             assert!(plan.notes.iter().any(|note| note.text.contains(text)), "{text}: {plan:?}");
         }
+    });
+}
+
+#[test]
+fn a_copy_has_its_own_table_before_and_after_its_promotion() {
+    on_stage(async |stage| {
+        let old = MirrorSide::start(&stage, "old", 1, &[]).await;
+        let new = MirrorSide::start(&stage, "new", 1, &[("iceberg.storage.url", "s3://sim/tables")]).await;
+        old.create("t", 1, &[]).await;
+        old.fill("t", 20).await;
+        new.alter(AlterMirrorRequest { settings: overrides(&[("iceberg.mode", "raw")]), ..old.as_source() }).await;
+        new.until_copied(&old, "t", 0).await;
+        rt::sleep(ROUNDS).await;
+        assert_eq!(crate::tables::until_covered_at(&new.client).await.rows, 20);
+        new.promote().await;
+        new.write("t", &["own"]).await;
+        assert_eq!(crate::tables::until_covered_at(&new.client).await.rows, 21);
     });
 }

@@ -16,7 +16,14 @@ const TIMEOUT_MS: i32 = 5000;
 pub(super) fn valid(api: ApiKey, case: &str, version: i16, names: &Names) -> Any {
     let builder = Builder { case, version, names };
     let families = [Builder::records, Builder::topics, Builder::configs, Builder::groups, Builder::offsets];
-    let more = [Builder::shares, Builder::transactions, Builder::cluster, Builder::security, Builder::tokens];
+    let more = [
+        Builder::shares,
+        Builder::transactions,
+        Builder::cluster,
+        Builder::services,
+        Builder::security,
+        Builder::tokens,
+    ];
     let request = families.into_iter().chain(more).find_map(|family| family(&builder, api));
     request.unwrap_or_else(|| panic!("the test has no request for {api}"))
 }
@@ -33,6 +40,10 @@ pub(super) fn error_with_rights(api: ApiKey, case: &str, version: i16) -> Option
         (ApiKey::StreamsGroupTopologyDescriptionUpdate, ..) => Some(ErrorCode::UnsupportedVersion),
         // The broker has no object store.
         (ApiKey::VerifyStore | ApiKey::RestoreStore | ApiKey::UploadStore, ..) => Some(ErrorCode::InvalidRequest),
+        // The broker has no store for tables.
+        (ApiKey::AlterTable, ..) => Some(ErrorCode::ResourceNotFound),
+        // The cluster has no catalog.
+        (ApiKey::ReadCatalog, ..) => Some(ErrorCode::ResourceNotFound),
         // The cluster has no mirror.
         (ApiKey::AlterMirror, ..) => Some(ErrorCode::ResourceNotFound),
         (ApiKey::VerifyMirror, ..) => Some(ErrorCode::InvalidRequest),
@@ -52,7 +63,7 @@ pub(super) fn has_effect(api: ApiKey, case: &str) -> bool {
         // One healthy broker has nothing to move or to repair.
         ElectLeaders | AlterReplicaLogDirs | AlterPartitionReassignments | RecoverPartition | SkipDamage => false,
         UploadStore | VerifyStore | RestoreStore | SchemaRegistry | AlterMirror | VerifyMirror => false,
-        UnregisterBroker | StreamsGroupTopologyDescriptionUpdate => false,
+        AlterTable | ReadCatalog | UnregisterBroker | StreamsGroupTopologyDescriptionUpdate => false,
         _ => !api.name().contains("Describe") && !api.name().starts_with("List"),
     }
 }
@@ -496,18 +507,34 @@ impl Builder<'_> {
             }
             ApiKey::DescribeUpgrade => Box::new(describe_upgrade::DescribeUpgradeRequest {}),
             ApiKey::RecoverPartition => Box::new(recover_partition::RecoverPartitionRequest { topic, ..rest() }),
+            ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
+            _ => return None,
+        })
+    }
+
+    fn services(&self, api: ApiKey) -> Option<Any> {
+        let topic = self.topic();
+        Some(match api {
             ApiKey::UploadStore => Box::new(upload_store::UploadStoreRequest::default()),
             ApiKey::VerifyStore => Box::new(verify_store::VerifyStoreRequest { topic: Some(topic), ..rest() }),
             ApiKey::RestoreStore => Box::new(restore_store::RestoreStoreRequest { step: "plan".into(), ..rest() }),
             ApiKey::AlterMirror => Box::new(alter_mirror::AlterMirrorRequest { action: "pause".into(), ..rest() }),
             ApiKey::DescribeMirrors => Box::new(describe_mirrors::DescribeMirrorsRequest::default()),
             ApiKey::VerifyMirror => Box::new(verify_mirror::VerifyMirrorRequest { topic, ..rest() }),
+            ApiKey::DescribeTables => Box::new(describe_tables::DescribeTablesRequest { topic: Some(topic) }),
+            ApiKey::AlterTable => {
+                Box::new(alter_table::AlterTableRequest { action: self.case.into(), topic, ..rest() })
+            }
             ApiKey::SchemaRegistry => Box::new(schema_registry::SchemaRegistryRequest {
                 method: "GET".into(),
                 target: "/subjects".into(),
                 ..rest()
             }),
-            ApiKey::SkipDamage => Box::new(skip_damage::SkipDamageRequest { topic, ..rest() }),
+            ApiKey::ReadCatalog => Box::new(read_catalog::ReadCatalogRequest {
+                namespace: Some("kafka".into()),
+                table: Some(topic),
+                with_metadata: self.case == "load",
+            }),
             _ => return None,
         })
     }

@@ -12,6 +12,7 @@ use self::example::EmptyPartitions;
 use super::*;
 
 const STORE: (&str, &str) = ("remote.storage.url", "file:///simulated");
+const LAKE: (&str, &str) = ("iceberg.storage.url", "s3://sim/tables");
 const REQUIRES_SCHEMAS: (&str, &str) = ("confluent.value.schema.validation", "true");
 
 fn client() -> ailurus_client::Client {
@@ -85,9 +86,19 @@ fn the_status_of_an_upgrade_names_the_gains_of_the_services() {
 fn the_settings_of_a_missing_service_are_refused() {
     run(&mut machine(), async || {
         let (registry, mirror) = (("registry.listener", "localhost:8081"), ("mirror.fetch.bytes", "4096"));
-        for (service, setting) in [("tiering", STORE), ("registry", registry), ("mirror", mirror)] {
+        for (service, setting) in [("tiering", STORE), ("registry", registry), ("mirror", mirror), ("iceberg", LAKE)] {
             let message = refusal(without(service, &[setting])).await;
             assert!(message.starts_with(setting.0) && message.contains(&format!("`{service}`")), "{message}");
+        }
+    });
+}
+
+#[test]
+fn the_kerberos_settings_of_missing_mirrors_are_refused() {
+    run(&mut machine(), async || {
+        for name in ["mirror.kerberos.allowed.files", "mirror.kerberos.allowed.hosts"] {
+            let message = refusal(without("mirror", &[(name, "example")])).await;
+            assert!(message.starts_with(name) && message.contains("`mirror`"), "{message}");
         }
     });
 }
@@ -115,6 +126,17 @@ fn the_data_of_a_missing_service_is_refused() {
         });
     }
     run(machine, async || start(without("mirror", &[STORE])).await.0.stop().await);
+}
+
+#[test]
+fn a_topic_with_a_table_needs_the_service() {
+    let machine = &mut machine();
+    run(machine, async || {
+        let (running, broker) = start(with_all(&[LAKE])).await;
+        broker.create("t", 1, &[("iceberg.mode", "raw")]).await;
+        running.stop().await;
+    });
+    run(machine, async || assert!(refusal(without("iceberg", &[])).await.contains("has topics with tables")));
 }
 
 #[test]

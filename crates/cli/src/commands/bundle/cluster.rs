@@ -12,7 +12,7 @@ use super::contents::BundleContents;
 use super::redact;
 use crate::args::units::counted;
 use crate::commands::storage::status::fault;
-use crate::commands::{cluster, group, quota, topic};
+use crate::commands::{cluster, group, quota, table, topic};
 use crate::output::error::CommandError;
 use crate::output::unknown;
 use crate::session::Session;
@@ -44,6 +44,8 @@ pub(super) async fn collect(session: &Session, contents: &mut BundleContents) ->
     add_groups(session, contents).await;
     contents.add_json("cluster/moves.json", moves(session).await);
     contents.add_json("cluster/mirrors.json", mirrors(session).await);
+    let tables = client.describe_tables(None).await.map(|it| it.tables.iter().map(table::status::value).collect());
+    contents.add_json("cluster/tables.json", tables.map_err(fault));
     let quotas = client.describe_quotas().await.map(|quotas| quota::quotas_value(&quotas));
     contents.add_json("cluster/quotas.json", quotas.map_err(CommandError::from));
     add_timed_requests(session, contents).await;

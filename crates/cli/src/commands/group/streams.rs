@@ -2,7 +2,7 @@
 
 use ailurus_client::TopicPartition;
 use ailurus_client::admin::groups::GroupMember;
-use ailurus_client::admin::streams_groups::{PlacedTask, StreamThread, StreamsLayout};
+use ailurus_client::admin::groups::streams::{PlacedTask, StreamThread, StreamsLayout};
 use serde_json::{Value, json};
 
 use crate::output::report::Section;

@@ -76,7 +76,7 @@ pub(crate) struct Banner {
     pub(crate) has_console: bool,
     /// The name of the registry's listener and of the proxy's, each with its address if it is on,
     /// and whether it has TLS.
-    pub(crate) http: [(&'static str, Option<SocketAddr>, bool); 2],
+    pub(crate) http: [(&'static str, Option<SocketAddr>, bool); 3],
     pub(crate) cluster: String,
     /// The address to which other brokers connect, if the port is open.
     pub(crate) cluster_addr: Option<String>,
@@ -121,6 +121,7 @@ impl Banner {
             http: [
                 ("registry", broker.registry_addr(), options.config.registry_tls_enable),
                 ("proxy", broker.proxy_addr(), options.config.proxy_tls_enable),
+                ("iceberg", broker.iceberg_addr(), options.config.iceberg_tls_enable),
             ],
             cluster: cluster.cluster_id().to_owned(),
             node: cluster.node().0,
@@ -148,7 +149,8 @@ impl Banner {
         json!({
             "version": VERSION, "release": RELEASE, "mode": if self.mode == Mode::Dev { "dev" } else { "production" },
             "kafka": self.listeners[0].address, "advertised": self.listeners[0].advertised, "listeners": listeners,
-            "nodes": nodes, "admin": self.admin, "registry": self.http[0].1, "proxy": self.http[1].1, "cluster": self.cluster,
+            "nodes": nodes, "admin": self.admin, "registry": self.http[0].1, "proxy": self.http[1].1,
+            "iceberg": self.http[2].1, "cluster": self.cluster,
             "node": self.node, "shards": self.shards, "io": self.backend, "files": describe_files(self.files), "memory": self.memory.limit(),
             "memory_parts": parts, "cluster_addr": self.cluster_addr, "pinned": self.pin_state.is_pinned(),
             "data": self.data_dir, "pid": std::process::id(), "started_in_ms": self.started_in.as_millis() as u64,
@@ -261,7 +263,7 @@ mod tests {
             admin: Some("127.0.0.1:9644".into()),
             admin_has_tls: false,
             has_console: true,
-            http: [("registry", "[::]:8081".parse().ok(), false), ("proxy", None, false)],
+            http: [("registry", "[::]:8081".parse().ok(), false), ("proxy", None, false), ("iceberg", None, false)],
             cluster: "abc".into(),
             cluster_addr: Some("127.0.0.1:7092".into()),
             cluster_on_loopback: true,

@@ -44,6 +44,7 @@ struct Ports {
     admin: Option<SocketAddr>,
     registry: Option<SocketAddr>,
     proxy: Option<SocketAddr>,
+    iceberg: Option<SocketAddr>,
 }
 
 /// The process of one broker.
@@ -105,8 +106,11 @@ async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<(Vec<Ports>
     let described = config.client_listeners().map_err(StartError::settings)?;
     let kafka = described[0].endpoint.port;
     let admin = port_of(HttpListener::Admin, &config.admin_listener)?;
-    let for_applications =
-        [(HttpListener::Registry, &config.registry_listener), (HttpListener::Proxy, &config.proxy_listener)];
+    let for_applications = [
+        (HttpListener::Registry, &config.registry_listener),
+        (HttpListener::Proxy, &config.proxy_listener),
+        (HttpListener::Iceberg, &config.iceberg_listener),
+    ];
     let stride = if config.shard_direct { config.shards.max(config.shards_max.unwrap_or(0)) as u16 } else { 1 };
     check_ranges(&described, count * stride, "--brokers")?;
     let (mut all, mut book) = (Vec::new(), PortBook::default());
@@ -125,10 +129,12 @@ async fn choose_ports(options: &BrokerOptions, count: u16) -> Result<(Vec<Ports>
             },
             registry: None,
             proxy: None,
+            iceberg: None,
         });
     }
     for (place, ports) in (0..).zip(&mut all) {
-        for (addr, (listener, text)) in [&mut ports.registry, &mut ports.proxy].into_iter().zip(for_applications) {
+        let addrs = [&mut ports.registry, &mut ports.proxy, &mut ports.iceberg];
+        for (addr, (listener, text)) in addrs.into_iter().zip(for_applications) {
             let Some(first) = port_of(listener, text)? else { continue };
             let (name, step) = (listener.name(), place * HTTP_PORT_STEP);
             let is_default = options.settings.chosen(&format!("{name}.listener")).is_none();
@@ -193,6 +199,7 @@ fn command(options: &BrokerOptions, id: u16, ports: &Ports, seeds: &str) -> io::
         http("admin.listener", ports.admin),
         http("registry.listener", ports.registry),
         http("proxy.listener", ports.proxy),
+        http("iceberg.listener", ports.iceberg),
         format!("cluster.listener={}", ports.cluster),
         format!("cluster.seeds={seeds}"),
         format!("memory.bytes={}", options.memory.limit()),
@@ -258,7 +265,7 @@ fn banner(processes: &[BrokerProcess], options: &BrokerOptions, output: Output) 
             let listeners: Value = listeners.collect();
             json!({
                 "node": id, "pid": child.id(), "kafka": ports.kafka, "listeners": listeners, "admin": ports.admin,
-                "registry": ports.registry, "proxy": ports.proxy,
+                "registry": ports.registry, "proxy": ports.proxy, "iceberg": ports.iceberg,
             })
         };
         let brokers: Value = processes.iter().map(value).collect();
@@ -289,6 +296,7 @@ fn banner(processes: &[BrokerProcess], options: &BrokerOptions, output: Output) 
             ("console", console),
             ("registry", urls(|ports| ports.registry, options.config.registry_tls_enable)),
             ("proxy", urls(|ports| ports.proxy, options.config.proxy_tls_enable)),
+            ("iceberg", urls(|ports| ports.iceberg, options.config.iceberg_tls_enable)),
             ("break", format!("kill -9 {} (it returns after {} s)", processes[0].child.id(), RESTART_AFTER.as_secs())),
             ("stop", "Ctrl-C".to_owned()),
         ]),

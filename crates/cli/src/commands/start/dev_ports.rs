@@ -1,17 +1,18 @@
-//! The listeners of the schema registry and the proxy, which `--mode dev` turns on.
+//! The listeners of the schema registry, the proxy and the catalog, which `--mode dev` turns on.
 
 use ailurus_broker::StartError;
 use ailurus_broker::listen::default_port;
 use ailurus_kafka::listener::HttpListener;
 use ailurus_settings::{BrokerSettings, Layer};
 
-/// Gives both listeners their defaults, on the host of the first listener for Kafka clients. If
+/// Gives the listeners their defaults, on the host of the first listener for Kafka clients. If
 /// that one takes a free port, as in tests, they do so too.
 pub(super) fn set_defaults(settings: &mut BrokerSettings) -> Result<(), StartError> {
     let config = settings.config();
     let first = config.client_listeners().map_err(StartError::settings)?.remove(0).endpoint;
     let host = if first.host.contains(':') { format!("[{}]", first.host) } else { first.host };
-    for listener in [HttpListener::Registry, HttpListener::Proxy] {
+    let catalog = config.has_built_in_catalog().then_some(HttpListener::Iceberg);
+    for listener in [HttpListener::Registry, HttpListener::Proxy].into_iter().chain(catalog) {
         let usual = listener.usual_port();
         // The broker's other ports are only reserved at first, so a second bind would succeed.
         let is_own = config.listeners.iter().any(|it| it.port == usual)

@@ -338,6 +338,7 @@ fn on_reactor<T: Send + 'static>(
 fn run_rescue(mut options: BrokerOptions, consent: Consent, output: Output) -> Result<ExitCode, StartError> {
     options.config.admin_listener = None;
     (options.config.registry_listener, options.config.proxy_listener) = (None, None);
+    options.config.iceberg_listener = None;
     let stand_in = consent.dry_run.then(rescue::StandIn::new).transpose()?;
     let (broker, copy) = (options.clone(), stand_in.as_ref().map(rescue::StandIn::dir));
     let ask = async move || Ok(rescue::confirm(&rescue::plan(&broker, copy).await?, consent, output).await);

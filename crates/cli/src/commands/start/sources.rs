@@ -71,6 +71,10 @@ pub(crate) struct SettingFlags {
     /// 8082 with --mode dev].
     #[arg(long, value_name = "HOST:PORT")]
     proxy_addr: Option<String>,
+    /// Address to serve the catalog of Iceberg tables on (iceberg.listener); `off` for none
+    /// [default: off, or port 8181 with --mode dev and iceberg.storage.url].
+    #[arg(long, value_name = "HOST:PORT")]
+    iceberg_addr: Option<String>,
     /// Id of this broker (node.id) [default: the id in the data directory, or a free one].
     #[arg(long, value_name = "N", help_heading = CLUSTER)]
     node_id: Option<String>,
@@ -213,6 +217,7 @@ impl SettingFlags {
             ("--admin-addr", "admin.listener", self.admin_addr.as_ref().map(http)),
             ("--registry-addr", "registry.listener", self.registry_addr.as_ref().map(http)),
             ("--proxy-addr", "proxy.listener", self.proxy_addr.as_ref().map(http)),
+            ("--iceberg-addr", "iceberg.listener", self.iceberg_addr.as_ref().map(http)),
             ("--node-id", "node.id", self.node_id.clone()),
             ("--cluster-addr", "cluster.listener", self.cluster_addr.clone()),
             ("--advertise-cluster-addr", "cluster.advertised.listener", self.advertise_cluster_addr.clone()),

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use ailurus_client::admin::upload::UploadOutcome;
+use ailurus_client::admin::cluster::upload::UploadOutcome;
 use ailurus_rt as rt;
 use clap::Args;
 use serde_json::json;

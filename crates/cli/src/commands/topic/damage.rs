@@ -1,6 +1,6 @@
 //! `ailurus topic skip-damage`: removes damaged records.
 
-use ailurus_client::admin::damage::ReportedDamage;
+use ailurus_client::admin::cluster::damage::ReportedDamage;
 use ailurus_client::{ClientError, TopicPartition};
 use clap::Args;
 use serde_json::{Value, json};

@@ -10,6 +10,11 @@ pub(crate) fn may(context: &WorkContext, operation: Operation) -> bool {
     allows(context, operation, ResourceType::Cluster, acl::CLUSTER_NAME)
 }
 
+/// Returns whether the user may perform `operation` on a topic.
+pub(crate) fn may_on_topic(context: &WorkContext, operation: Operation, topic: &str) -> bool {
+    allows(context, operation, ResourceType::Topic, topic)
+}
+
 /// Fails unless the user may perform `operation` on the cluster. The question is a Kafka request,
 /// so quotas apply to it.
 pub(crate) async fn require(context: &WorkContext, operation: Operation) -> Result<(), ApiError> {

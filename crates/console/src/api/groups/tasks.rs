@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use ailurus_client::TopicPartition;
-use ailurus_client::admin::streams_groups::{PlacedTask, StreamThread, StreamsLayout};
+use ailurus_client::admin::groups::streams::{PlacedTask, StreamThread, StreamsLayout};
 use serde::Serialize;
 
 /// Maximum number of tasks in the description of a group. Those with the most lag are kept.

@@ -1,6 +1,6 @@
 //! Lists, sets and removes the quotas of users, client ids and addresses.
 
-use ailurus_client::admin::quotas::{QuotaEntity, QuotaValues};
+use ailurus_client::admin::access::quotas::{QuotaEntity, QuotaValues};
 use ailurus_security::acl::Operation::{AlterConfigs, DescribeConfigs};
 use ailurus_security::quota::{CLIENT_ID, Entity, IP, Key, USER};
 use axum::http::StatusCode;

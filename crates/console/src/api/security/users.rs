@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ailurus_client::admin::users::{Parameters, User};
+use ailurus_client::admin::access::users::{Parameters, User};
 use ailurus_client::{Client, ClientError, Target};
 use ailurus_rt as rt;
 use ailurus_security::acl::Operation::{Alter, Describe};

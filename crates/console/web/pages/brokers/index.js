@@ -25,6 +25,8 @@ const HTTP_ADDRESSES = [
   ["registry.advertised.url", "Schema registry, from outside"],
   ["proxy.listener", "HTTP proxy"],
   ["proxy.advertised.url", "HTTP proxy, from outside"],
+  ["iceberg.listener", "Catalog of tables"],
+  ["iceberg.advertised.url", "Catalog of tables, from outside"],
 ];
 /** @type {Record<string, string>} */
 const SOURCES = { start: "at the start", broker: "live, this broker", cluster: "live, all brokers" };

@@ -142,9 +142,11 @@ fn topic_for(
     request.check_topic(Operation::Write, topic.map_or(name, |topic| &topic.name))?;
     let topic = topic.ok_or(ErrorCode::UnknownTopicOrPartition)?;
     // As in Kafka, only clients with this client id, which Kafka's own tools use, may write to
-    // internal topics. Nobody may write to the audit topic or to that of the registry.
+    // internal topics. Nobody may write to those of the audit log, the catalog or the registry.
     if topic.is_internal()
-        && (request.client_id() != "__admin_client" || *topic.name == *audit::TOPIC || topic.is_registry())
+        && (request.client_id() != "__admin_client"
+            || matches!(&*topic.name, audit::TOPIC | ailurus_cluster::CATALOG_TOPIC)
+            || topic.is_registry())
     {
         return Err(ErrorCode::InvalidTopicException);
     }

@@ -13,7 +13,7 @@
 
 use crate::process::containment::Containment;
 use crate::process::failure::{Fatal, FatalPayload};
-use crate::reactor::thread::start_thread_on;
+use crate::reactor::thread::{BACKGROUND_NICENESS, start_thread_on};
 use crossbeam_queue::SegQueue;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use rustix::thread::CpuSet;
@@ -50,6 +50,8 @@ pub(crate) struct Pool {
     threads_max: usize,
     idle_max: Duration,
     cpus: Option<CpuSet>,
+    /// The nice value of the threads, if it differs from that of the shards.
+    niceness: Option<i32>,
 }
 
 /// The urgency of a job.
@@ -78,15 +80,21 @@ impl Pool {
     /// # Panics
     /// Panics if `threads_max` is 64 or more, because each thread needs a bit in a word.
     pub(crate) fn new(threads_max: usize, cpus: Option<CpuSet>) -> io::Result<Arc<Pool>> {
-        Pool::with_patience(threads_max, cpus, IDLE_MAX)
+        Pool::with_patience(threads_max, cpus, IDLE_MAX).map(Arc::new)
+    }
+
+    /// Like [`Pool::new`], with threads that give way to a shard on the same CPU.
+    pub(crate) fn background(threads_max: usize, cpus: Option<CpuSet>) -> io::Result<Arc<Pool>> {
+        let niceness = rustix::process::getpriority_process(None).ok().map(|own| own + BACKGROUND_NICENESS);
+        Ok(Arc::new(Pool { niceness, ..Pool::with_patience(threads_max, cpus, IDLE_MAX)? }))
     }
 
     #[allow(clippy::disallowed_types, reason = "see above")]
-    fn with_patience(threads_max: usize, cpus: Option<CpuSet>, idle_max: Duration) -> io::Result<Arc<Pool>> {
+    fn with_patience(threads_max: usize, cpus: Option<CpuSet>, idle_max: Duration) -> io::Result<Pool> {
         let threads_max = threads_max.max(1);
         assert!(threads_max < u64::BITS as usize, "a pool has fewer than 64 threads, not {threads_max}");
         let new_eventfd = |_| eventfd(0, EventfdFlags::NONBLOCK | EventfdFlags::CLOEXEC).map_err(io::Error::from);
-        Ok(Arc::new(Pool {
+        Ok(Pool {
             urgent: SegQueue::new(),
             usual: SegQueue::new(),
             eventfds: (0..=threads_max).map(new_eventfd).collect::<io::Result<_>>()?,
@@ -98,7 +106,8 @@ impl Pool {
             threads_max,
             idle_max,
             cpus,
-        }))
+            niceness: None,
+        })
     }
 
     pub(super) fn run(self: &Arc<Self>, urgency: Urgency, job: Job) {
@@ -159,6 +168,10 @@ impl Pool {
     }
 
     fn work(self: &Arc<Self>, place: usize) {
+        if let Some(niceness) = self.niceness {
+            // A sandbox may forbid the call. The thread then has the priority of the shards.
+            _ = rustix::process::setpriority_process(None, niceness);
+        }
         let me = 1u64 << place;
         loop {
             while let Some(job) = self.take() {
@@ -266,7 +279,7 @@ mod tests {
     fn idle_threads_end() {
         const THREADS: usize = 8;
         let patience = Duration::from_millis(200);
-        let pool = Pool::with_patience(THREADS, None, patience).expect("eventfds can be created");
+        let pool = Pool::with_patience(THREADS, None, patience).map(Arc::new).expect("eventfds can be created");
         let threads = || pool.threads.load(SeqCst).count_ones() as usize;
         assert_eq!(threads(), 0, "none before there is work");
         for _ in 0..2 {

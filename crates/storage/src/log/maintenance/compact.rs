@@ -63,7 +63,9 @@ impl LogCompactor<'_> {
         Ok(report.map_err(|error| self.log.failed_with_segments(error))?.is_some())
     }
 
+    /// Returns the part of the log whose transactions are decided, without held records.
     fn decided(self) -> Decided {
-        self.log.hooks().decided(self.log.committed_end())
+        let decided = self.log.hooks().decided(self.log.committed_end());
+        Decided { below: decided.below.min(self.log.retention().held_from()), ..decided }
     }
 }

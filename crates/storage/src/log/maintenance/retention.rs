@@ -81,6 +81,17 @@ impl LogRetention<'_> {
         self.log.maintenance().uploaded.set((offsets.start, offsets.end));
     }
 
+    /// Lets the records before `offset` be removed; see [`LogConfig::is_held`].
+    pub fn release_before(self, offset: Offset) {
+        self.log.maintenance().released.set(offset);
+    }
+
+    /// Returns the offset from which neither retention nor compaction may remove the last copy of
+    /// a record.
+    pub fn held_from(self) -> Offset {
+        if self.log.borrow_config().is_held { self.log.maintenance().released.get() } else { Offset(i64::MAX) }
+    }
+
     /// Returns whether an object store has records of the log.
     fn has_uploaded(self) -> bool {
         let (start, end) = self.log.maintenance().uploaded.get();
@@ -92,7 +103,7 @@ impl LogRetention<'_> {
     fn kept_from(self) -> Offset {
         let (_, end) = self.log.maintenance().uploaded.get();
         let waits = self.log.borrow_config().is_uploaded || self.has_uploaded();
-        if waits && !ailurus_rt::planted!("delete records before they are uploaded") { end } else { Offset(i64::MAX) }
+        if waits && !ailurus_rt::planted!("delete records before they are uploaded") { end } else { self.held_from() }
     }
 
     /// Returns the number of bytes that the extents and the tail will add to the segments. Entries

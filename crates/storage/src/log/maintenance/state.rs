@@ -14,6 +14,8 @@ pub(crate) struct MaintenanceState {
     expired: Cell<Option<Offset>>,
     /// The first offset in an object store, and the one after the last.
     pub(super) uploaded: Cell<(Offset, Offset)>,
+    /// The offset before which the records of a held log may be removed.
+    pub(super) released: Cell<Offset>,
 }
 
 impl MaintenanceState {
@@ -24,6 +26,7 @@ impl MaintenanceState {
             to_compact: Cell::new(false),
             expired: Cell::new(None),
             uploaded: Cell::new((Offset::ZERO, Offset::ZERO)),
+            released: Cell::new(Offset::ZERO),
         }
     }
 

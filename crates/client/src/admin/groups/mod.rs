@@ -1,6 +1,10 @@
 //! Administration of consumer groups: listing, describing and deleting groups, and reading and
 //! changing their committed offsets.
 
+mod settings;
+pub mod share;
+pub mod streams;
+
 use std::collections::BTreeMap;
 
 use ailurus_wire::consumer_group_describe::{ConsumerGroupDescribeRequest, Member};
@@ -15,7 +19,7 @@ use ailurus_wire::{ApiKey, ErrorCode};
 use bytes::Bytes;
 
 use crate::admin::NamedResult;
-use crate::admin::streams_groups::{StreamsLayout, source_topics};
+use crate::admin::groups::streams::{StreamsLayout, source_topics};
 use crate::client::incomplete;
 use crate::consumer::assignor::{Assignment, decode_assignment};
 use crate::consumer::offsets::TopicPartition;

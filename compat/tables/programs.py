@@ -1,0 +1,47 @@
+"""Installs the readers of tables, and runs checks where they can reach nothing but loopback."""
+
+import typing
+
+from driver import tools
+from driver.options import Options
+
+SOURCES = tools.COMPAT / "tables"
+VENV = tools.CACHE / "tables-venv"
+PYTHON = VENV / "bin" / "python"
+SPARK_VENV, SPARK_JARS = tools.CACHE / "tables-spark-venv", tools.CACHE / "tables-spark"
+#: DuckDB would download these. PyPI has copies, whose signatures DuckDB checks when it loads them.
+DUCKDB_EXTENSIONS = ["avro", "httpfs", "iceberg"]
+PACKAGES = [
+    "pyiceberg[pyarrow,pyiceberg-core]==0.12.0",
+    "duckdb==1.5.5",
+    "duckdb-cli==1.5.5",
+    *(f"duckdb-extension-{name}==1.5.5" for name in DUCKDB_EXTENSIONS),
+    # DuckDB needs this package for times with a zone.
+    "pytz",
+    "chdb==4.6.0",
+    "confluent-kafka[json,protobuf]==2.16.1",
+    "fastavro<2",
+]
+SPARK_PACKAGES = ["pyspark==4.1.4"]
+#: In these namespaces all ports are free, and every process ends with the suite.
+ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
+
+
+def install(out: typing.TextIO) -> None:
+    """Installs pyiceberg, DuckDB, chdb and a Kafka client."""
+    tools.need_program(out, "ip", "iproute2")
+    tools.once(out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES))
+
+
+def install_with_spark(out: typing.TextIO) -> None:
+    """Installs Spark with Iceberg's runtime, too."""
+    install(out)
+    tools.once(out, SPARK_VENV, "\n".join(SPARK_PACKAGES), lambda: tools.make_light_venv(out, SPARK_VENV, SPARK_PACKAGES))
+    tools.maven(out, SOURCES / "spark", SPARK_JARS)
+
+
+def call(options: Options, out: typing.TextIO, function: str, seconds: float) -> None:
+    """Calls `module:function` in a network namespace. The function begins with `lake.isolate()`."""
+    # Compiling the readers' modules takes seconds, so their bytecode is kept in any environment.
+    cache = str(VENV / "bytecode")
+    options.call(out, function, python=PYTHON, prefix=ISOLATED, timeout=seconds, PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=cache)

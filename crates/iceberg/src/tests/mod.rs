@@ -1,0 +1,7 @@
+//! The tests of this crate.
+
+mod commits;
+mod foreign;
+mod model;
+mod scratch;
+mod snapshots;

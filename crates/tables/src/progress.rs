@@ -1,0 +1,223 @@
+//! The progress of a table through its topic, as the table stores it.
+//!
+//! Each snapshot of the brokers has the progress in its summary, so a rollback takes the progress
+//! back with the rows. A table property has a copy, because other engines may expire all these
+//! snapshots. See docs/formats/tables.md.
+
+use std::collections::BTreeMap;
+
+use ailurus_iceberg::{TableMetadata, TableSnapshot};
+use ailurus_model::{Format, Offset};
+use serde_json::{Value, json};
+
+use crate::error::TableError;
+
+/// The key of the progress, in summaries and in the properties.
+pub(crate) const PROGRESS_KEY: &str = "ailurus.progress";
+/// The property with the id, the sequence number and the rows of the snapshot of the copy.
+const SNAPSHOT_PROPERTY: &str = "ailurus.progress.snapshot";
+const VERSION: u32 = Format::TableProgress.only_version();
+
+/// The part of a topic that a snapshot covers.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub(crate) struct TableProgress {
+    /// The partitions by their index. `None` if the table has not begun one.
+    pub partitions: Vec<Option<CoveredOffsets>>,
+    /// The number of offsets that left the topic before they reached the table.
+    pub missed: u64,
+    /// The URI of the latest list of rejected files that this table has issued or received.
+    pub handover: Option<String>,
+    /// The `handover` that the table of rejected records must have to receive the issued one,
+    /// or its UUID if it has none.
+    pub handover_after: Option<String>,
+    /// The state of other work, which rolls back with the rows.
+    pub marks: BTreeMap<String, String>,
+}
+
+/// The part of one partition that a snapshot covers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct CoveredOffsets {
+    /// The first offset that is not covered.
+    pub next: Offset,
+    /// A checksum of the batch with the offset before `next`, or 0.
+    pub checksum: u16,
+    /// The offset after the last rejected record.
+    pub rejected_end: Offset,
+    /// The end that the partition had when the table began it, or 0 once `next` has reached it.
+    pub backfill_end: Offset,
+}
+
+impl TableProgress {
+    /// Returns the progress of the current snapshot.
+    pub(crate) fn of(metadata: &TableMetadata) -> Result<TableProgress, TableError> {
+        let line = Vec::from_iter(metadata.current_snapshot().into_iter().flat_map(|it| metadata.ancestors(it.id)));
+        let text = match (line.iter().find_map(|it| it.summary.get(PROGRESS_KEY)), line.last()) {
+            _ if ailurus_rt::planted!("keep the offsets after a rollback") => metadata.properties.get(PROGRESS_KEY),
+            (Some(text), _) => Some(text),
+            _ if ailurus_rt::planted!("forget the offsets of expired snapshots") => None,
+            // Some engines remove the id of an expired parent, so only the number shows the first.
+            (None, Some(oldest)) if oldest.sequence_number > 1 => copy_for(metadata, oldest)?,
+            (None, _) => None,
+        };
+        let unreadable = || TableError::Stopped(format!("{PROGRESS_KEY} is damaged, or from a newer release"));
+        text.map_or_else(|| Ok(TableProgress::default()), |text| TableProgress::parse(text).ok_or_else(unreadable))
+    }
+
+    pub(crate) fn partition(&self, index: usize) -> Option<CoveredOffsets> {
+        self.partitions.get(index).copied().flatten()
+    }
+
+    pub(crate) fn to_text(&self) -> String {
+        let partitions =
+            Vec::from_iter(self.partitions.iter().map(|it| it.map_or_else(Vec::new, CoveredOffsets::to_numbers)));
+        let progress = json!({
+            "handover": self.handover,
+            "handover-after": self.handover_after,
+            "marks": self.marks,
+            "missed": self.missed,
+            "partitions": partitions,
+            "version": VERSION,
+        });
+        progress.to_string()
+    }
+
+    fn parse(text: &str) -> Option<TableProgress> {
+        let json = serde_json::from_str::<Value>(text).ok().filter(|json| json["version"] == VERSION)?;
+        let text = |value: &Value| value.as_str().map(str::to_owned);
+        let partition = |value: &Value| match &value.as_array()?[..] {
+            [] => Some(None),
+            numbers => CoveredOffsets::from_numbers(numbers).map(Some),
+        };
+        let marks = json["marks"].as_object()?.iter().map(|(name, value)| Some((name.clone(), text(value)?)));
+        Some(TableProgress {
+            partitions: json["partitions"].as_array()?.iter().map(partition).collect::<Option<_>>()?,
+            missed: json["missed"].as_u64()?,
+            handover: text(&json["handover"]),
+            handover_after: text(&json["handover-after"]),
+            marks: marks.collect::<Option<_>>()?,
+        })
+    }
+}
+
+impl CoveredOffsets {
+    pub(crate) fn before(next: Offset) -> Self {
+        CoveredOffsets { next, checksum: 0, rejected_end: Offset::ZERO, backfill_end: Offset::ZERO }
+    }
+
+    /// Leaves out zeros at the end, because each snapshot repeats all partitions.
+    fn to_numbers(self) -> Vec<i64> {
+        let numbers = [self.next.0, self.checksum.into(), self.rejected_end.0, self.backfill_end.0];
+        numbers[..=numbers.iter().rposition(|number| *number != 0).unwrap_or(0)].to_vec()
+    }
+
+    fn from_numbers(numbers: &[Value]) -> Option<Self> {
+        let at = |place: usize| numbers.get(place).map_or(Some(0), Value::as_i64).filter(|number| *number >= 0);
+        Some(CoveredOffsets {
+            next: Offset(at(0)?),
+            checksum: at(1)?.try_into().ok()?,
+            rejected_end: Offset(at(2)?),
+            backfill_end: Offset(at(3)?),
+        })
+    }
+}
+
+/// Returns the properties with the copy of the progress in a `snapshot` of the brokers.
+pub(crate) fn copy_of(snapshot: &TableSnapshot) -> BTreeMap<String, String> {
+    let progress = snapshot.summary[PROGRESS_KEY].clone();
+    BTreeMap::from([(PROGRESS_KEY.to_owned(), progress), (SNAPSHOT_PROPERTY.to_owned(), describe(snapshot))])
+}
+
+/// Returns whether the copy is that of the current snapshot.
+pub(crate) fn has_current_copy(metadata: &TableMetadata) -> bool {
+    metadata.properties.get(SNAPSHOT_PROPERTY) == metadata.current_snapshot().map(describe).as_ref()
+}
+
+/// Returns the rows of a snapshot without the deleted ones, according to its summary.
+pub(crate) fn live_rows(snapshot: &TableSnapshot) -> u64 {
+    let total = |name| snapshot.total(name).unwrap_or(0);
+    total("total-records").saturating_sub(total("total-position-deletes"))
+}
+
+fn describe(snapshot: &TableSnapshot) -> String {
+    format!("{} {} {}", snapshot.id, snapshot.sequence_number, live_rows(snapshot))
+}
+
+/// Returns the copy of the progress, unless `oldest` may not descend from the snapshot of the copy.
+fn copy_for<'a>(metadata: &'a TableMetadata, oldest: &TableSnapshot) -> Result<Option<&'a String>, TableError> {
+    let copy = metadata.properties.get(PROGRESS_KEY);
+    let Some(described) = metadata.properties.get(SNAPSHOT_PROPERTY) else { return Ok(copy) };
+    let descends = match Vec::from_iter(described.split(' ').map_while(|it| it.parse::<i64>().ok()))[..] {
+        [id, ..] if oldest.parent_id == Some(id) => true,
+        // The snapshots in between have expired. A rollback among them would have removed rows.
+        [_, sequence_number, rows] => {
+            let has_rows = oldest.total("total-records").is_some_and(|total| total >= rows.unsigned_abs());
+            has_rows && oldest.sequence_number > sequence_number.saturating_add(oldest.parent_id.is_some().into())
+        }
+        _ => false,
+    };
+    match descends && copy.is_some() {
+        true => Ok(copy),
+        false => Err(TableError::Stopped(format!(
+            "the table may have been rolled back, and the snapshots with its offsets have expired: fill a new table \
+             after `ailurus table drop`, or remove the property {SNAPSHOT_PROPERTY} to continue after the last commit"
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ailurus_iceberg::{MAIN_BRANCH, SnapshotRef};
+
+    use super::*;
+
+    const FIRST_VERSION: &str = r#"{"handover":"b","handover-after":"a","marks":{"m":"x"},"missed":3,"partitions":[[7,9,2,40],[],[0]],"version":1}"#;
+
+    #[test]
+    fn the_first_version_is_read_and_written() {
+        let progress = TableProgress::parse(FIRST_VERSION).unwrap();
+        let first = CoveredOffsets { next: Offset(7), checksum: 9, rejected_end: Offset(2), backfill_end: Offset(40) };
+        assert_eq!(progress.partitions, [Some(first), None, Some(CoveredOffsets::before(Offset::ZERO))]);
+        assert_eq!(progress.to_text(), FIRST_VERSION);
+        for (good, bad) in [(":1}", ":2}"), ("[7", "[-7"), (",9,", ",65536,")] {
+            assert_eq!(TableProgress::parse(&FIRST_VERSION.replace(good, bad)), None);
+        }
+    }
+
+    fn foreign(id: i64, parent: i64, rows: i64) -> TableSnapshot {
+        let summary = [("total-records".to_owned(), rows.to_string())].into();
+        let (timestamp_ms, manifest_list, schema_id, other) = Default::default();
+        let (parent_id, sequence_number) = (Some(parent), id);
+        TableSnapshot { id, parent_id, sequence_number, timestamp_ms, manifest_list, summary, schema_id, other }
+    }
+
+    fn own(id: i64) -> TableSnapshot {
+        let partitions = vec![Some(CoveredOffsets::before(Offset(10 * id)))];
+        let mut snapshot = foreign(id, id - 1, 10 * id);
+        snapshot.summary.insert(PROGRESS_KEY.into(), TableProgress { partitions, ..Default::default() }.to_text());
+        snapshot
+    }
+
+    /// Returns the next offset of a table whose latest own snapshot was number 5.
+    fn next_offset(snapshots: &[TableSnapshot]) -> Option<i64> {
+        let (uuid, location, schema, spec) = Default::default();
+        let mut metadata = TableMetadata::new(uuid, location, schema, spec, copy_of(&own(5)), 0);
+        metadata.refs.insert(MAIN_BRANCH.into(), SnapshotRef::branch(snapshots.last().unwrap().id));
+        metadata.snapshots = snapshots.to_vec();
+        Some(TableProgress::of(&metadata).ok()?.partition(0).unwrap().next.0)
+    }
+
+    #[test]
+    fn progress_follows_a_rollback_and_survives_expiry() {
+        assert_eq!(next_offset(&[own(5), own(3)]), Some(30));
+        assert_eq!(next_offset(&[own(3), own(5), foreign(6, 3, 30)]), Some(30));
+        assert_eq!(next_offset(&[foreign(6, 5, 45)]), Some(50));
+        assert_eq!(next_offset(&[foreign(8, 7, 50)]), Some(50));
+    }
+
+    #[test]
+    fn a_rollback_whose_offsets_have_expired_stops_the_table() {
+        for snapshot in [foreign(4, 3, 50), foreign(6, 3, 50), foreign(8, 7, 30)] {
+            assert_eq!(next_offset(&[snapshot]), None);
+        }
+    }
+}

@@ -166,7 +166,8 @@ impl SharePartition {
     fn rules(&self) -> WindowConfig {
         let config = self.config();
         WindowConfig {
-            lock_ms: config.share_record_lock_duration_ms.unsigned_abs().into(),
+            // Ticks are rounded down, and a lock must last for the time that its holder was told.
+            lock_ms: u64::from(config.share_record_lock_duration_ms.unsigned_abs()) + 1,
             deliveries_max: u8::try_from(config.share_delivery_count_limit).expect("the settings allow at most 25"),
             in_flight_max: config.share_partition_max_record_locks.into(),
             delay_ms: config.share_redelivery_delay_ms.unsigned_abs().into(),

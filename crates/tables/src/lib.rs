@@ -3,7 +3,7 @@
 //! ```text
 //!   each shard with replicas               the leader of partition 0
 //!   log ──▶ translator ── delivery ──────▶ committer ── one commit ──▶ catalog
-//!               │      ◀── offsets, schema ──  │  upkeep, merges
+//!               │      ◀── offsets, schema ──  │  maintenance, merges
 //!               └── data files ──▶ store ◀─────┘  manifests
 //! ```
 //!
@@ -17,8 +17,8 @@
 //!
 //! Reading order:
 //! - `error`, `limits`, `pool`, `store`, `catalog`: used by all other modules.
-//! - `progress`: the offsets in a snapshot; `table`: a loaded table and its commit; `upkeep`: its
-//!   manifests, snapshots and orphans.
+//! - `progress`: the offsets in a snapshot; `table`: a loaded table and its commit; `maintenance`:
+//!   its manifests, snapshots and orphans.
 //! - `convert`: from records to files; `rows`: current rows, merges, and retries.
 //! - `status`, `messages`, `translator`, `committer`: the protocol above.
 //! - `service`: the part on each shard; `handle`: its start; `hooks`: requests, health and metrics.
@@ -30,6 +30,7 @@ mod error;
 mod handle;
 mod hooks;
 mod limits;
+mod maintenance;
 mod messages;
 mod pool;
 mod progress;
@@ -39,7 +40,6 @@ mod status;
 mod store;
 mod table;
 mod translator;
-mod upkeep;
 
 pub use catalog::{CatalogEffects, CatalogRequest, CatalogResponse, CatalogTransport};
 pub use handle::{TableEffects, Tables};

@@ -24,10 +24,10 @@ use ailurus_settings::{IcebergMode, TopicConfig};
 use crate::catalog::{LoadedTable, TableCatalog, TableKind, TableName};
 use crate::error::TableError;
 use crate::limits::TableLimits;
+use crate::maintenance::{snapshot_retention, table_properties, write_snapshot};
 use crate::pool::WorkPool;
 use crate::progress::{self, PROGRESS_KEY, TableProgress};
 use crate::store::{self, TableStore};
-use crate::upkeep::{snapshot_retention, table_properties, write_snapshot};
 
 /// The property with the time of the table's creation. Older files belong to another table.
 pub(crate) const CREATED_PROPERTY: &str = "ailurus.created.ms";

@@ -104,7 +104,7 @@ impl TablesScript {
         let attempt = async |client| {
             for table in &self.board.tables {
                 clients::look(&client, &self.board, table).await?;
-                rt::sim::with_store(|store| check::upkeep_is_done(&table.borrow(), store.objects()))?;
+                rt::sim::with_store(|store| check::maintenance_is_done(&table.borrow(), store.objects()))?;
             }
             Attempt::Ok(())
         };

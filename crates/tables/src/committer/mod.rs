@@ -28,7 +28,7 @@ use crate::error::TableError;
 use crate::messages::{SCHEMAS_BYTES_MAX, TableShape, TableShapes};
 use crate::progress::has_current_copy;
 use crate::table::{Table, TableChange, TableVersion, layout_of, oldest_ms};
-use crate::{rows, upkeep};
+use crate::{maintenance, rows};
 
 /// The first pause after a failure. It doubles up to the limit.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -216,8 +216,8 @@ impl CommitterTask {
         let (uuids, [main, rejected]) = (uuids_of(versions), &self.committer.tables);
         if self.side_work.as_ref().is_none_or(|(known, _)| *known != uuids) {
             let work: [LocalBoxFuture<()>; 5] = [
-                Box::pin(upkeep::run(main.clone(), None)),
-                Box::pin(upkeep::run(rejected.clone(), Some(main.clone()))),
+                Box::pin(maintenance::run(main.clone(), None)),
+                Box::pin(maintenance::run(rejected.clone(), Some(main.clone()))),
                 Box::pin(rows::merge(main.clone())),
                 Box::pin(rows::merge(rejected.clone())),
                 Box::pin(rows::revise(main.clone(), rejected.clone(), RecordSchemas::new(self.registry))),

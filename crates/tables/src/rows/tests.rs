@@ -20,10 +20,10 @@ use super::merge::{MergeRound, rewrite};
 use super::retry::{RetriedRows, plan_move};
 use super::selection::{id_of, identity_fields};
 use crate::convert::writer::RowWriter;
+use crate::maintenance::write_snapshot;
 use crate::pool::WorkPool;
 use crate::store::TableStore;
 use crate::table::TableChange;
-use crate::upkeep::write_snapshot;
 
 const MEMORY_BYTES: usize = 8 << 20;
 

@@ -36,7 +36,7 @@ pub(super) fn equality_deletes(table: &TableHistory, index: usize) -> Option<Str
 
 /// Fails while the table has many small files or old snapshots, or its folder has an orphan of the
 /// brokers.
-pub(in crate::tables) fn upkeep_is_done(table: &TableHistory, objects: &Objects) -> Attempt<()> {
+pub(in crate::tables) fn maintenance_is_done(table: &TableHistory, objects: &Objects) -> Attempt<()> {
     let Some(version) = table.versions.last().filter(|version| version.failure.is_none()) else { return Ok(()) };
     let (metadata, mut counts) = (&version.metadata, BTreeMap::<_, usize>::new());
     for file in version.files.iter().map(|it| &it.entry.file).filter(|file| !file.has_deletes()) {

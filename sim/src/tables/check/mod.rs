@@ -8,7 +8,7 @@ mod rows;
 #[cfg(test)]
 mod tests;
 
-pub(super) use files::upkeep_is_done;
+pub(super) use files::maintenance_is_done;
 
 use super::history::TableHistory;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ailurus_iceberg::{ColumnType, DataFile, FileContent, PrimitiveType, TableField, TableMetadata};
 use sim_server::table::{Objects, ScannedFile, object_name};
 
-use super::{CHECKERS, upkeep_is_done, violations};
+use super::{CHECKERS, maintenance_is_done, violations};
 use crate::tables::board::TablesBoard;
 use crate::tables::history::{Author, PROGRESS, SeenVersion, TableHistory};
 use crate::tables::{TablesRunPlan, run_board};
@@ -91,11 +91,11 @@ fn each_checker_notices_its_damage() {
 }
 
 #[test]
-fn unfinished_upkeep_is_noticed() {
+fn unfinished_maintenance_is_noticed() {
     let mut table = correct_history();
     let orphan = format!("{}/data/left.parquet", object_name(&metadata(&mut table).location));
     let objects = Objects::from([(orphan, "".into())]);
-    let failure = |table: &TableHistory| upkeep_is_done(table, &objects).unwrap_err().to_string();
+    let failure = |table: &TableHistory| maintenance_is_done(table, &objects).unwrap_err().to_string();
     assert!(failure(&table).contains("orphan"));
     metadata(&mut table).snapshots.extend_from_within(..);
     assert!(failure(&table).contains("snapshots"));

@@ -4,9 +4,9 @@
 mod current_rows;
 mod faults;
 mod lifecycle;
+mod maintenance;
 mod retention;
 mod translation;
-mod upkeep;
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -15,10 +15,10 @@ pub(super) use self::index::{LiveDataFile, PartitionOfSpec, bounds, partition_of
 pub(super) use self::positions::RowPositions;
 pub(super) use self::scan::FileScan;
 use crate::error::TableError;
+use crate::maintenance::{read_manifest, read_manifest_list};
 use crate::pool::WorkPool;
 use crate::store::TableStore;
 use crate::table::{Table, TableVersion};
-use crate::upkeep::{read_manifest, read_manifest_list};
 
 /// The files of the current snapshot of one version of a table.
 #[derive(Clone)]

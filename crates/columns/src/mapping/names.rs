@@ -21,10 +21,11 @@ pub(super) fn origin(field: &TableField) -> Option<&str> {
 }
 
 /// Returns `name` with only letters, digits and underscores. Engines take a dot for a path, and
-/// differ in how they quote other characters.
+/// differ in how they quote other characters. ClickHouse cannot open a table in which a struct has
+/// a field called `null`.
 pub(super) fn portable(name: &str) -> String {
     let replaced = name.chars().take(NAME_CHARS_MAX).map(|it| if it.is_alphanumeric() { it } else { '_' });
-    replaced.chain(name.is_empty().then_some('_')).collect()
+    replaced.chain(matches!(name, "" | "null").then_some('_')).collect()
 }
 
 /// The names in one struct in lower case, each with the last number that was appended to it.

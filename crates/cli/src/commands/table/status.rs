@@ -71,6 +71,9 @@ impl DescribeTableArgs {
 impl ConnectTableArgs {
     pub(super) async fn run(self, session: &Session) -> Result<(), CommandError> {
         let (catalog, mut table) = find_created(session, &self.topic).await?;
+        if let Some(warning) = warning_for_readers(&table) {
+            tell(&format!("warning: {warning}; see `ailurus table describe {}`", self.topic));
+        }
         if self.rejected {
             table.namespace = table.rejected_namespace.clone();
         }
@@ -98,13 +101,21 @@ async fn find_created(session: &Session, topic: &str) -> Result<(DescribedCatalo
     let deadline = rt::now() + CREATION_TIME_MAX.min(session.client.config().timeout);
     loop {
         let (catalog, table) = find(session, topic).await?;
-        if !table.metadata_location.is_empty() {
-            return Ok((catalog, table));
-        } else if rt::now() >= deadline || &*table.state == "stopped" {
-            tell(&format!("warning: the table may not exist yet; see `ailurus table describe {topic}`"));
+        if !table.metadata_location.is_empty() || &*table.state == "stopped" || rt::now() >= deadline {
             return Ok((catalog, table));
         }
         rt::sleep(CREATION_POLL_INTERVAL).await;
+    }
+}
+
+/// Returns the reason why a query may not show the records of the topic.
+fn warning_for_readers(table: &DescribedTable) -> Option<String> {
+    match &*table.state {
+        state @ ("stopped" | "waiting" | "detached") => Some(format!("the table is {state}, and may be out of date")),
+        _ if table.metadata_location.is_empty() => Some("the table may not exist yet".to_owned()),
+        "backfilling" => Some("the table does not have all records yet".to_owned()),
+        _ if table.rows == 0 && table.rejected_rows > 0 => Some("the table has only rejected records".to_owned()),
+        _ => None,
     }
 }
 
@@ -170,4 +181,26 @@ fn facts(catalog: &DescribedCatalog, table: &DescribedTable) -> Vec<(&'static st
         ("metadata", Some(table.metadata_location.to_string()).filter(|location| !location.is_empty())),
     ];
     facts.into_iter().filter_map(|(name, text)| Some((name, text?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn readers_are_warned_of_a_table_that_differs_from_its_topic() {
+        let cases = [
+            ("following", "file:///a", 0, None),
+            ("following", "file:///a", 1, Some("the table has only rejected records")),
+            ("starting", "", 0, Some("the table may not exist yet")),
+            ("backfilling", "file:///a", 0, Some("the table does not have all records yet")),
+            ("stopped", "", 0, Some("the table is stopped, and may be out of date")),
+            ("waiting", "file:///a", 0, Some("the table is waiting, and may be out of date")),
+        ];
+        for (state, location, rejected_rows, expected) in cases {
+            let (state, metadata_location) = (state.into(), location.into());
+            let table = DescribedTable { state, metadata_location, rows: 0, rejected_rows, ..Default::default() };
+            assert_eq!(warning_for_readers(&table).as_deref(), expected);
+        }
+    }
 }

@@ -126,7 +126,9 @@ def check_http(plane: ControlPlane) -> None:
     objects = render(plane, "ailurus", ACCEPTED["ailurus"] | {"networkPolicy": {}})
     assert [port["port"] for port in of_kind(objects, "Service")[0]["spec"]["ports"]] == [9092, 9644, 18081]
     assert {"ports": [{"port": 9092}, {"port": 18081}]} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
-    objects = render(plane, "a", {"iceberg": {"enabled": True}, "config": {"iceberg.storage.url": "file:///lake"}})
+    catalog = {"enabled": True, "ingress": {"host": "lake.example.com", "tlsSecret": "a"}}
+    objects = render(plane, "a", {"iceberg": catalog, "config": {"iceberg.storage.url": "file:///lake"}})
+    assert "https://lake.example.com" in str(of_kind(objects, "StatefulSet")), "readers must get the URL of the Ingress"
     assert {"ports": [{"port": 9092}, {"port": 8181}]} in of_kind(objects, "NetworkPolicy")[0]["spec"]["ingress"]
     objects = render(plane, "a", {"config": ACCEPTED["ailurus"]["config"], "tls": ISSUER})
     assert "18081" not in str(of_kind(objects, "NetworkPolicy")), "a port without TLS must stay closed"

@@ -32,6 +32,11 @@ omits the defaults of values that the installed chart lacks, so each of them may
       {{- end -}}
       {{- $_ := set $defaults (printf "listener.name.%s.ssl.client.auth" $name) (ternary "requested" "required" $hasIngress) -}}
     {{- end -}}
+    {{- /* The lines of `ailurus table connect` would otherwise name a pod. */ -}}
+    {{- if and (eq $name "iceberg") (($values.iceberg).ingress).host -}}
+      {{- $scheme := ternary "http" "https" (empty $values.iceberg.ingress.tlsSecret) -}}
+      {{- $_ := set $defaults "iceberg.advertised.url" (printf "%s://%s" $scheme $values.iceberg.ingress.host) -}}
+    {{- end -}}
     {{- range $key, $value := $defaults -}}
       {{- if not (hasKey $.into $key) }}{{ $_ := set $.into $key $value }}{{ end -}}
     {{- end -}}

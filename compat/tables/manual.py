@@ -66,15 +66,16 @@ def follow_page(options: Options) -> None:
     """Follows the first section of the page in a new home directory."""
     section = PAGE.read_text().split("\n## ")[1]
     first, more, shown = re.findall(r"^```\w+\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
-    start, create, query = first.splitlines()
-    produce, status = more.splitlines()
+    start, produce, query = first.replace("\\\n", "").splitlines()
+    create, status = more.splitlines()
     with tempfile.TemporaryDirectory(prefix="compat-home-") as home:
         enter = _install(options.bin, pathlib.Path(home))
         broker = Terminal(enter + start)
         until("the broker prints the catalog's address", lambda: ":8181" in broker.read(), DEADLINE_SECONDS)
-        require("0 rows" in Terminal(f"{enter}{create}\n{query}").wait(), "the new table is not empty")
+        require("0 rows" in Terminal(enter + query).wait(), "the new table is not empty")
         Terminal(enter + produce).wait()
         until("DuckDB shows the record", lambda: "hello" in Terminal(enter + query).wait(), DEADLINE_SECONDS, 2)
+        Terminal(enter + create).wait()
         eventually(lambda: expect(Terminal(enter + status).wait(), shown, any_numbers=True), DEADLINE_SECONDS, 1)
         for name, run in _engines(options).items():
             output = run(Terminal(f"{enter}ailurus table connect clicks --reader {name}").wait())

@@ -23,7 +23,27 @@ pub(crate) async fn read_manifest_list(
     snapshot: &TableSnapshot,
 ) -> Result<Vec<ManifestFile>, TableError> {
     let bytes = fetch(store, pool, &snapshot.manifest_list).await?;
-    pool.run(move || decode_manifest_list(&bytes)).await.map_err(|error| unusable(&snapshot.manifest_list, &error))
+    let decoded = pool.run(move || decode_manifest_list(&bytes)).await;
+    let manifests = decoded.map_err(|error| unusable(&snapshot.manifest_list, &error))?;
+    if file_id(&snapshot.manifest_list).is_none() {
+        check_complete(snapshot, &manifests)?;
+    }
+    Ok(manifests)
+}
+
+/// Compares a list without a checksum with the totals of its snapshot, because a file that is cut
+/// off after a block is still valid Avro.
+fn check_complete(snapshot: &TableSnapshot, manifests: &[ManifestFile]) -> Result<(), TableError> {
+    let total = |name| snapshot.total(name).unwrap_or(0);
+    let stated = total("total-data-files").saturating_add(total("total-delete-files"));
+    let listed = manifests.iter().map(ManifestFile::live_files).fold(0, u64::saturating_add);
+    if listed < stated {
+        return Err(TableError::Stopped(format!(
+            "{:?} ends after {listed} of {stated} files: restore it, or roll back and expire the snapshot {}",
+            snapshot.manifest_list, snapshot.id
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the live entries of `manifest`, with the metrics of only the fields in `metrics_of`.

@@ -103,6 +103,14 @@ impl SweptTable {
         with_store(|store| store.objects().contains_key(&self.store.name_of(uri).unwrap()))
     }
 
+    /// Shortens an Avro file, whose header and blocks each end with the same marker.
+    async fn remove_last_block(&self, uri: &str) {
+        let bytes = self.store.read(uri).await.unwrap();
+        let (start, marker) = bytes.split_last_chunk::<16>().unwrap();
+        let end = start.windows(marker.len()).rposition(|it| it == marker).unwrap() + marker.len();
+        with_store(|store| store.objects().insert(self.store.name_of(uri).unwrap(), bytes.slice(..end)));
+    }
+
     fn damage(&self, uri: &str) {
         with_store(|store| store.objects().insert(self.store.name_of(uri).unwrap(), Bytes::from_static(b"?")));
     }
@@ -197,6 +205,39 @@ fn a_notice_alone_deletes_nothing() {
         table.sweep_twice().await;
         assert!(table.has(&first));
     });
+}
+
+#[test]
+fn a_file_that_ends_after_a_block_stops_sweeps_and_commits() {
+    for (is_foreign, is_list) in [(false, false), (false, true), (true, false), (true, true)] {
+        run(async move |mut table| {
+            let (orphan, live) = (table.create("data").await, table.overwrite().await);
+            let mut manifests = table.manifests().await;
+            let removed = read_manifest(&table.store, &table.pool, &manifests[0], &[]).await.unwrap();
+            let mut snapshot = table.metadata.snapshots[0].clone();
+            if is_foreign {
+                let content = table.store.read(&manifests[0].path).await.unwrap();
+                manifests[0].path = format!("{LOCATION}/metadata/m0.avro");
+                table.store.write(&manifests[0].path, vec![content]).await.unwrap();
+                let builder =
+                    SnapshotBuilder::new(table.metadata.clone(), manifests.clone(), Default::default(), 1, false);
+                snapshot.manifest_list = format!("{LOCATION}/metadata/snap.avro");
+                table.store.write(&snapshot.manifest_list, vec![builder.finish(0).unwrap().1.into()]).await.unwrap();
+                Arc::make_mut(&mut table.metadata).snapshots[0] = snapshot.clone();
+            }
+            table.sweep_after(DELAY_SECONDS).await.unwrap();
+            table.remove_last_block(if is_list { &snapshot.manifest_list } else { &manifests[0].path }).await;
+            let is_noticed = |error: TableError| {
+                error.to_string().contains(if is_foreign { "ends after 0 of 1 files" } else { "checksum" })
+            };
+            assert!(table.sweep_after(DELAY_SECONDS).await.is_err_and(is_noticed));
+            assert!(table.has(&orphan) && table.has(&live));
+            let change = SnapshotChange { operation: SnapshotOperation::Delete, removed, ..Default::default() };
+            assert!(
+                write_snapshot(&table.store, &table.pool, &table.metadata, change, true).await.is_err_and(is_noticed)
+            );
+        });
+    }
 }
 
 #[test]

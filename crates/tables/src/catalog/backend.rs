@@ -37,6 +37,8 @@ pub(super) trait CatalogBackend {
         commit: TableCommit,
     ) -> CatalogCall<'a, LoadedTable>;
 
+    fn folder<'a>(&'a self, name: &'a TableName) -> CatalogCall<'a, Option<String>>;
+
     fn drop_table<'a>(&'a self, name: &'a TableName) -> CatalogCall<'a, bool>;
 
     fn register<'a>(&'a self, name: &'a TableName, location: &'a str) -> CatalogCall<'a, LoadedTable>;

@@ -106,6 +106,11 @@ impl TableCatalog {
         self.backend()?.commit(name, base, commit).await
     }
 
+    /// Returns the folder of a table that exists, even if its metadata cannot be loaded.
+    pub(crate) async fn folder(self, name: &TableName) -> Result<Option<String>, TableError> {
+        self.backend()?.folder(name).await
+    }
+
     /// Removes a table from the catalog, and keeps its files. Returns whether it has existed.
     pub(crate) async fn drop_table(self, name: &TableName) -> Result<bool, TableError> {
         self.backend()?.drop_table(name).await

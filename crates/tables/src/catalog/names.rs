@@ -59,8 +59,13 @@ impl TableName {
 
     /// Checks that a table was created for this topic, and as this kind of table.
     pub(super) fn check_owner(&self, table: &TableMetadata) -> Result<(), TableError> {
-        let (property, topic) = (self.owner_property(), &self.topic);
-        match table.properties.get(property) == Some(topic) {
+        self.check_topic(table.properties.get(self.owner_property()).map(String::as_str))
+    }
+
+    /// Checks the value of [`TableName::owner_property`].
+    pub(super) fn check_topic(&self, owner: Option<&str>) -> Result<(), TableError> {
+        let (property, topic) = (self.owner_property(), self.topic.as_str());
+        match owner == Some(topic) {
             true => Ok(()),
             false => Err(TableError::Stopped(format!(
                 "the table for {self} belongs to another topic or program: it lacks the property {property}={topic}"

@@ -12,7 +12,7 @@ use ailurus_service::ServiceRequest;
 use ailurus_wire::alter_table::{AlterTableRequest, AlterTableResponse};
 use ailurus_wire::{ErrorCode, Str};
 
-use super::lookup::{self, CatalogEntry};
+use super::lookup;
 use crate::catalog::TableKind;
 use crate::error::TableError;
 use crate::service::TableService;
@@ -76,15 +76,10 @@ async fn retry(service: &TableService, body: &AlterTableRequest) -> AlteredFolde
 async fn drop_tables(service: &TableService, body: &AlterTableRequest) -> AlteredFolders {
     let (mut names, mut folders) = (Vec::new(), Vec::new());
     for name in [TableKind::Records, TableKind::Rejected].map(|kind| service.catalog.name_of(&body.topic, kind)) {
-        match lookup::entry(service, &name).await.map_err(refusal)? {
-            CatalogEntry::Absent => continue,
-            CatalogEntry::Loaded(table) => folders.push(table.metadata.location.trim_end_matches('/').into()),
-            // The error names the folder or a file in it.
-            CatalogEntry::Unreadable(error) => {
-                tracing::warn!(table = %name, error = error.to_string(), "a table to be dropped cannot be loaded")
-            }
+        if let Some(folder) = lookup::folder(service, &name).await.map_err(refusal)? {
+            folders.push(folder.into());
+            names.push(name);
         }
-        names.push(name);
     }
     if names.is_empty() {
         return Err((ErrorCode::ResourceNotFound, "the catalog has no table of this topic".to_owned()));

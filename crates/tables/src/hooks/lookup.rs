@@ -24,7 +24,7 @@ pub(super) type TopicTableStatus = (Rc<str>, Option<TableStatus>);
 pub(super) enum CatalogEntry {
     Absent,
     Loaded(LoadedTable),
-    /// The built-in catalog has the table, but cannot load it from the store.
+    /// The catalog has the table, but its metadata cannot be loaded.
     Unreadable(TableError),
 }
 
@@ -60,9 +60,15 @@ pub(super) async fn entry(service: &TableService, name: &TableName) -> Result<Ca
     }
     match in_time(Box::pin(service.catalog.load(name))).await {
         Ok(table) => Ok(table.map_or(CatalogEntry::Absent, CatalogEntry::Loaded)),
-        Err(error) if is_external => Err(error),
+        Err(error @ TableError::Unavailable(_)) if is_external => Err(error),
+        Err(_) if is_external && folder(service, name).await?.is_none() => Ok(CatalogEntry::Absent),
         Err(error) => Ok(CatalogEntry::Unreadable(error)),
     }
+}
+
+/// Returns the folder of a table, whose topic must have a valid name.
+pub(super) async fn folder(service: &TableService, name: &TableName) -> Result<Option<String>, TableError> {
+    in_time(Box::pin(service.catalog.folder(name))).await
 }
 
 async fn in_time<T>(call: BorrowingFuture<'_, Result<T, TableError>>) -> Result<T, TableError> {

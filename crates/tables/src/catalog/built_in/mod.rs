@@ -170,6 +170,13 @@ impl CatalogBackend for BuiltInCatalog {
         })
     }
 
+    fn folder<'a>(&'a self, name: &'a TableName) -> CatalogCall<'a, Option<String>> {
+        Box::pin(async move {
+            let pointer = self.pointers.get(&name.namespace, &name.name).await?.filter(|it| it.topic == name.topic);
+            pointer.map(|it| Ok(markers::split(&it.location)?.0.to_owned())).transpose()
+        })
+    }
+
     fn drop_table<'a>(&'a self, name: &'a TableName) -> CatalogCall<'a, bool> {
         Box::pin(async move {
             while let Some(pointer) = self.pointer(name).await? {

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use serde_json::json;
 
 pub use self::effects::{CatalogEffects, CatalogRequest, CatalogResponse, CatalogTransport};
-use self::responses::{CatalogPaths, check, is_missing, parse_table};
+use self::responses::{CatalogPaths, check, is_missing, parse_folder, parse_table};
 use self::session::CatalogSession;
 use super::backend::{CatalogBackend, CatalogCall, LoadedTable, MetadataWork};
 use super::names::TableName;
@@ -136,10 +136,23 @@ impl CatalogBackend for ExternalCatalog {
         })
     }
 
+    fn folder<'a>(&'a self, name: &'a TableName) -> CatalogCall<'a, Option<String>> {
+        Box::pin(async move {
+            let _turn = self.work.transfer().await;
+            let response = self.send("GET", name, &format!("tables/{}", name.name), Bytes::new()).await?;
+            if is_missing(&response) {
+                return Ok(None);
+            }
+            check(&response, &format!("the load of {name}"))?;
+            let name = name.clone();
+            self.work.run(move || parse_folder(&response.body, &name)).await.map(Some)
+        })
+    }
+
     fn drop_table<'a>(&'a self, name: &'a TableName) -> CatalogCall<'a, bool> {
         Box::pin(async move {
-            // The load fails for a table of another owner.
-            if self.load(name).await?.is_none() {
+            // The lookup fails for a table of another owner.
+            if self.folder(name).await?.is_none() {
                 return Ok(false);
             }
             let response = self.send("DELETE", name, &format!("tables/{}", name.name), Bytes::new()).await?;

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::effects::CatalogResponse;
 use crate::catalog::backend::LoadedTable;
+use crate::catalog::names::TableName;
 use crate::error::TableError;
 
 /// Maximum size in bytes of a configuration or an error. These are parsed on the shard.
@@ -80,12 +81,24 @@ pub(super) fn check(response: &CatalogResponse, request: &str) -> Result<(), Tab
 
 /// Parses the table in a successful response. Any credentials beside it are ignored.
 pub(super) fn parse_table(body: &[u8]) -> Result<LoadedTable, TableError> {
-    let invalid = |why: String| TableError::Unavailable(format!("the catalog's response is invalid: {why}"));
     let document: Value = serde_json::from_slice(body).map_err(|error| invalid(error.to_string()))?;
     let location =
         document["metadata-location"].as_str().ok_or_else(|| invalid("it has no metadata-location".into()))?;
     let metadata = Arc::new(TableMetadata::from_json(&document["metadata"])?);
     Ok(LoadedTable { metadata_location: location.to_owned(), metadata })
+}
+
+/// Checks the owner of the table in a successful response, and returns its folder. The table may
+/// have any version of the format.
+pub(super) fn parse_folder(body: &[u8], name: &TableName) -> Result<String, TableError> {
+    let document: Value = serde_json::from_slice(body).map_err(|error| invalid(error.to_string()))?;
+    let location = document["metadata"]["location"].as_str().ok_or_else(|| invalid("it has no location".into()))?;
+    name.check_topic(document["metadata"]["properties"][name.owner_property()].as_str())?;
+    Ok(location.trim_end_matches('/').to_owned())
+}
+
+fn invalid(why: String) -> TableError {
+    TableError::Unavailable(format!("the catalog's response is invalid: {why}"))
 }
 
 /// Returns the JSON of a small body, and null for any other body.

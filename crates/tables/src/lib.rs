@@ -16,7 +16,7 @@
 //! - The log is the only buffer, so no producer and no shutdown waits for a catalog or a store.
 //!
 //! Reading order:
-//! - `error`, `limits`, `pool`, `store`, `catalog`: used by all other modules.
+//! - `error`, `limits`, `digests`, `pool`, `store`, `catalog`: used by all other modules.
 //! - `progress`: the offsets in a snapshot; `table`: a loaded table and its commit; `maintenance`:
 //!   its manifests, snapshots and orphans.
 //! - `convert`: from records to files; `rows`: current rows, merges, and retries.
@@ -26,6 +26,7 @@
 mod catalog;
 mod committer;
 mod convert;
+mod digests;
 mod error;
 mod handle;
 mod hooks;

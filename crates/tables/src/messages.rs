@@ -109,6 +109,8 @@ pub(crate) struct TablePosition {
     /// Offsets before this one may have been compacted before the table existed. `None` if the
     /// table has not begun the partition.
     pub backfill_end: Option<Offset>,
+    /// During the backfill, the tables need no tombstone before this offset. Otherwise 0.
+    pub compacted_below: Offset,
 }
 
 /// Files with the records of several partitions. They are committed together or not at all.
@@ -130,6 +132,8 @@ pub(crate) struct DeliveredRange {
     pub partition: PartitionId,
     pub from: TablePosition,
     pub to: TablePosition,
+    /// The first offset that the log had.
+    pub log_start: Offset,
     /// The offset after the last rejected record, or 0.
     pub rejected_end: Offset,
     /// The number of offsets that the log no longer had.
@@ -153,7 +157,7 @@ impl TablePosition {
 impl DeliveredRange {
     /// Returns an empty range.
     pub(crate) fn at(partition: PartitionId, from: TablePosition) -> Self {
-        DeliveredRange { partition, from, to: from, rejected_end: Offset::ZERO, missed: 0 }
+        DeliveredRange { partition, from, to: from, log_start: Offset::ZERO, rejected_end: Offset::ZERO, missed: 0 }
     }
 
     /// Extends the range up to `end`, the offset after one in a batch with `checksum`.

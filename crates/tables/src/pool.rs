@@ -1,7 +1,7 @@
 //! A shard's share of the thread pool and of the memory for tables.
 //!
-//! Half of the memory is for translation, and the other half for work on existing files. A long
-//! merge therefore never keeps records from being translated.
+//! Half of the memory is for work on existing files, an eighth for the digests of keys, and the
+//! remainder for translation. A long merge therefore never keeps records from being translated.
 
 use std::rc::Rc;
 
@@ -10,8 +10,12 @@ use ailurus_rt as rt;
 use ailurus_service::{MemoryGrant, MemoryPart, MemoryRule};
 use ailurus_settings::BrokerSettings;
 
+use crate::digests::DigestCache;
+
 /// By default, the shards share the limit of the process divided by this number.
 const TABLES_PART: u64 = 5;
+/// The digests of keys take the memory of a shard divided by this number.
+const DIGESTS_PART: u64 = 8;
 /// The least memory of a shard, in bytes.
 const SHARD_BYTES_MIN: u64 = 8 << 20;
 /// The most memory of one translation, in bytes. More would only delay its commit.
@@ -39,18 +43,30 @@ fn tables_part(settings: &BrokerSettings, limit: u64, shards: u64) -> Option<u64
 /// The thread and the memory that all tables of a shard share.
 #[derive(Clone)]
 pub(crate) struct WorkPool {
+    pub digests: Rc<DigestCache>,
     thread: Rc<Semaphore>,
     for_jobs: Rc<Semaphore>,
     for_turns: Rc<Semaphore>,
     for_translation: Rc<Semaphore>,
     half_bytes: u64,
+    translation_bytes: u64,
 }
 
 impl WorkPool {
     pub(crate) fn new(bytes: u64) -> Self {
-        let half_bytes = bytes / 2;
-        let [for_jobs, for_turns, for_translation] = [half_bytes / 2, half_bytes / 2, half_bytes].map(Semaphore::new);
-        WorkPool { thread: Semaphore::new(1), for_jobs, for_turns, for_translation, half_bytes }
+        let (half_bytes, digest_bytes) = (bytes / 2, bytes / DIGESTS_PART);
+        let (digests, translation_bytes) = (Rc::new(DigestCache::new(digest_bytes)), half_bytes - digest_bytes);
+        let [for_jobs, for_turns, for_translation] =
+            [half_bytes / 2, half_bytes / 2, translation_bytes].map(Semaphore::new);
+        WorkPool {
+            digests,
+            thread: Semaphore::new(1),
+            for_jobs,
+            for_turns,
+            for_translation,
+            half_bytes,
+            translation_bytes,
+        }
     }
 
     /// Runs `job` on a background thread, after the earlier jobs of this shard.
@@ -76,6 +92,6 @@ impl WorkPool {
 
     /// Waits for the memory of one translation.
     pub(crate) async fn reserve_translation(&self) -> Units {
-        self.for_translation.acquire(self.half_bytes.min(TRANSLATION_BYTES_MAX)).await
+        self.for_translation.acquire(self.translation_bytes.min(TRANSLATION_BYTES_MAX)).await
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use ailurus_iceberg::{TableMetadata, TableSnapshot};
 use ailurus_model::{Format, Offset};
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::error::TableError;
@@ -30,8 +31,22 @@ pub(crate) struct TableProgress {
     /// The `handover` that the table of rejected records must have to receive the issued one,
     /// or its UUID if it has none.
     pub handover_after: Option<String>,
+    /// The moves of records to the main table by retries.
+    pub retried: Revisions,
+    /// The second translations of offsets that the table of rejected records had covered.
+    pub retranslated: Revisions,
     /// The state of other work, which rolls back with the rows.
     pub marks: BTreeMap<String, String>,
+}
+
+/// The changes of one kind that may put old records into the other table. They advance no offset.
+/// So both tables record them, and a difference shows that only one table was rolled back.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Deserialize)]
+pub(crate) struct Revisions {
+    /// The time of the latest change, in milliseconds since 1970. Each change raises it.
+    pub time: i64,
+    /// The lowest offset that any change has concerned, by partition.
+    pub from: BTreeMap<i64, i64>,
 }
 
 /// The part of one partition that a snapshot covers.
@@ -41,10 +56,13 @@ pub(crate) struct CoveredOffsets {
     pub next: Offset,
     /// A checksum of the batch with the offset before `next`, or 0.
     pub checksum: u16,
-    /// The offset after the last rejected record.
+    /// The offset from which no record is rejected. The table of rejected records states it only
+    /// while it is above `next`.
     pub rejected_end: Offset,
     /// The end that the partition had when the table began it, or 0 once `next` has reached it.
     pub backfill_end: Offset,
+    /// During the backfill, the tables need no tombstone before this offset. Otherwise 0.
+    pub compacted_below: Offset,
 }
 
 impl TableProgress {
@@ -76,6 +94,8 @@ impl TableProgress {
             "marks": self.marks,
             "missed": self.missed,
             "partitions": partitions,
+            "retranslated": self.retranslated.to_json(),
+            "retried": self.retried.to_json(),
             "version": VERSION,
         });
         progress.to_string()
@@ -94,19 +114,53 @@ impl TableProgress {
             missed: json["missed"].as_u64()?,
             handover: text(&json["handover"]),
             handover_after: text(&json["handover-after"]),
+            retried: Revisions::deserialize(&json["retried"]).ok()?,
+            retranslated: Revisions::deserialize(&json["retranslated"]).ok()?,
             marks: marks.collect::<Option<_>>()?,
         })
     }
 }
 
+impl Revisions {
+    /// Records a change of the `records` with these partitions and offsets.
+    pub(crate) fn add(&mut self, records: impl IntoIterator<Item = (i64, i64)>, now_ms: i64) {
+        self.time = now_ms.max(self.time.saturating_add(1));
+        for (partition, offset) in records {
+            self.from.entry(partition).and_modify(|from| *from = offset.min(*from)).or_insert(offset);
+        }
+    }
+
+    fn to_json(&self) -> Value {
+        json!([self.time, self.from])
+    }
+}
+
 impl CoveredOffsets {
     pub(crate) fn before(next: Offset) -> Self {
-        CoveredOffsets { next, checksum: 0, rejected_end: Offset::ZERO, backfill_end: Offset::ZERO }
+        CoveredOffsets {
+            next,
+            checksum: 0,
+            rejected_end: Offset::ZERO,
+            backfill_end: Offset::ZERO,
+            compacted_below: Offset::ZERO,
+        }
+    }
+
+    /// Returns the offset from which a table of rejected records has no rows.
+    pub(crate) fn rows_end(self) -> Offset {
+        self.next.max(self.rejected_end)
+    }
+
+    /// Returns the offsets of a table of rejected records that continues at `next` with its rows.
+    pub(crate) fn continued_at(self, next: Offset) -> Self {
+        let rejected_end = if self.rows_end() > next { self.rows_end() } else { Offset::ZERO };
+        CoveredOffsets { rejected_end, ..CoveredOffsets::before(next) }
     }
 
     /// Leaves out zeros at the end, because each snapshot repeats all partitions.
     fn to_numbers(self) -> Vec<i64> {
-        let numbers = [self.next.0, self.checksum.into(), self.rejected_end.0, self.backfill_end.0];
+        let numbers =
+            [self.next.0, self.checksum.into(), self.rejected_end.0, self.backfill_end.0, self.compacted_below.0];
         numbers[..=numbers.iter().rposition(|number| *number != 0).unwrap_or(0)].to_vec()
     }
 
@@ -117,6 +171,7 @@ impl CoveredOffsets {
             checksum: at(1)?.try_into().ok()?,
             rejected_end: Offset(at(2)?),
             backfill_end: Offset(at(3)?),
+            compacted_below: Offset(at(4)?),
         })
     }
 }
@@ -170,12 +225,18 @@ mod tests {
 
     use super::*;
 
-    const FIRST_VERSION: &str = r#"{"handover":"b","handover-after":"a","marks":{"m":"x"},"missed":3,"partitions":[[7,9,2,40],[],[0]],"version":1}"#;
+    const FIRST_VERSION: &str = r#"{"handover":"b","handover-after":"a","marks":{"m":"x"},"missed":3,"partitions":[[7,9,2,40,30],[],[0]],"retranslated":[0,{}],"retried":[5,{"0":1}],"version":1}"#;
 
     #[test]
     fn the_first_version_is_read_and_written() {
         let progress = TableProgress::parse(FIRST_VERSION).unwrap();
-        let first = CoveredOffsets { next: Offset(7), checksum: 9, rejected_end: Offset(2), backfill_end: Offset(40) };
+        let first = CoveredOffsets {
+            next: Offset(7),
+            checksum: 9,
+            rejected_end: Offset(2),
+            backfill_end: Offset(40),
+            compacted_below: Offset(30),
+        };
         assert_eq!(progress.partitions, [Some(first), None, Some(CoveredOffsets::before(Offset::ZERO))]);
         assert_eq!(progress.to_text(), FIRST_VERSION);
         for (good, bad) in [(":1}", ":2}"), ("[7", "[-7"), (",9,", ",65536,")] {

@@ -240,11 +240,14 @@ impl TableVersion {
     }
 
     /// Returns the list that the `main` table has issued, if this table has yet to receive it.
+    /// A list whose snapshot was rolled back is not due again, because other engines delete the
+    /// files that such a snapshot has added.
     pub(crate) fn due_handover<'a>(&self, main: &'a TableVersion) -> Option<&'a str> {
-        main.progress
-            .handover
-            .as_deref()
-            .filter(|_| main.progress.handover_after.as_deref() == Some(self.last_received()))
+        let TableProgress { handover, handover_after, .. } = &main.progress;
+        let uri = handover.as_deref().filter(|_| handover_after.as_deref() == Some(self.last_received()))?;
+        let (name, TableMetadata { snapshots, properties, .. }) = (uri.rsplit('/').next()?, &*self.metadata);
+        let mut notes = snapshots.iter().map(|it| &it.summary).chain([properties]);
+        (!notes.any(|it| it.get(PROGRESS_KEY).is_some_and(|progress| progress.contains(name)))).then_some(uri)
     }
 }
 
@@ -252,6 +255,12 @@ impl<'a> TableTurn<'a> {
     /// Returns the version on which the change is based.
     pub(crate) fn loaded(&self) -> Rc<TableVersion> {
         self.base.clone()
+    }
+
+    /// Loads the table, and fails if another writer has changed it since this turn's version.
+    pub(crate) async fn confirm(&self) -> Result<(), TableError> {
+        let same = self.table.load().await?.filter(|it| it.metadata_location == self.base.metadata_location);
+        same.map(drop).ok_or(TableError::Conflict)
     }
 
     /// Adds a snapshot. After an error, the snapshot may exist nevertheless or appear later.

@@ -56,9 +56,9 @@ fn act(board: &TablesBoard, table: &mut TableHistory) -> Option<&'static str> {
             Some("engine: tag")
         }
         _ => {
-            // No rollback brings a converted record back into the table of rejected records.
-            let is_reconverted = table.topic.has_schema && board.has_retried.get();
-            let is_safe = table.topic.survives_rollback() && !table.is_rejected && !is_reconverted;
+            // In a compacted topic, a retry beside such a rollback can restore a replaced record.
+            let concerns_rejected = table.is_rejected || table.topic.has_schema && board.has_retried.get();
+            let is_safe = table.topic.survives_rollback() && !(concerns_rejected && table.topic.is_compacted());
             let earlier: Vec<_> =
                 metadata.ancestors(current).skip(1).filter(|it| it.summary.contains_key(PROGRESS)).collect();
             let reference = (is_safe && !earlier.is_empty()).then(|| SnapshotRef::branch(any(&earlier).id))?;

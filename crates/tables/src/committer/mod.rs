@@ -20,14 +20,13 @@ use ailurus_registry::SchemaRegistry;
 use ailurus_rt::{self as rt, Instant, LocalBoxFuture};
 use ailurus_settings::IcebergMode;
 
-use self::handover::RejectedFiles;
 use self::queue::PlannedAppend;
 pub(crate) use self::state::TableCommitter;
 use crate::convert::schemas::RecordSchemas;
 use crate::error::TableError;
 use crate::messages::{SCHEMAS_BYTES_MAX, TableShape, TableShapes};
 use crate::progress::has_current_copy;
-use crate::table::{Table, TableChange, TableVersion, layout_of, oldest_ms};
+use crate::table::{Table, TableChange, TableTurn, TableVersion, layout_of, oldest_ms};
 use crate::{maintenance, rows};
 
 /// The first pause after a failure. It doubles up to the limit.
@@ -110,7 +109,7 @@ impl CommitterTask {
         main.begin().await?.repartition().await?;
         self.append().await?;
         let turn = main.begin().await?;
-        let versions = self.rebase(turn.loaded()).await?;
+        let versions = self.rebase(&turn).await?;
         self.publish_shapes(&versions).await?;
         if wanted != [None, None] {
             committer.wanted_columns.take();
@@ -159,17 +158,24 @@ impl CommitterTask {
     async fn append(&self) -> Result<(), TableError> {
         let TableCommitter { tables: [main, rejected], queue, .. } = &*self.committer;
         let turn = main.begin().await?;
-        let [base, rejected_base] = self.rebase(turn.loaded()).await?;
+        let [base, rejected_base] = self.rebase(&turn).await?;
         if queue.borrow().is_empty() && has_current_copy(&base.metadata) {
             return Ok(());
         }
-        let PlannedAppend { mut progress, files: [added, mut files], replayed, rejected_offsets } =
-            queue.borrow().plan(base.progress.clone());
+        let PlannedAppend { mut progress, added, replayed, mut list, has_rejected, has_replay } =
+            queue.borrow().plan([&base.progress, &rejected_base.progress], rt::unix_ms());
         let mut change = TableChange { added, ..TableChange::default() };
-        Box::pin(rows::keep_current(main, &turn, &mut change, rejected, &mut files, &replayed)).await?;
-        change.spared_since_ms = Some(oldest_ms(&change.added).min(oldest_ms(&files)));
-        if let Some(offsets) = rejected_offsets {
-            handover::issue(rejected, &rejected_base, RejectedFiles { files, offsets }, &mut progress).await?;
+        Box::pin(rows::keep_current(main, &turn, &mut change, rejected, &mut list.files, &replayed)).await?;
+        if has_replay {
+            list.files = Box::pin(rows::copy_missing(main, &base, rejected, &list.files)).await?;
+        }
+        change.spared_since_ms = Some(oldest_ms(&change.added).min(oldest_ms(&list.files)));
+        list.follows_deletion = rejected.known().is_some_and(|it| handover::has_deleted(&it));
+        if list.follows_deletion {
+            list.require_in(&mut progress);
+        }
+        if has_rejected || list.follows_deletion {
+            handover::issue(rejected, &rejected_base, list, &mut progress).await?;
         }
         let missed = progress.missed - base.progress.missed;
         turn.commit(TableChange { progress: Some(progress), ..change }).await?;
@@ -180,11 +186,12 @@ impl CommitterTask {
         Ok(())
     }
 
-    /// Completes the handover of the main table's version `base`, and bases the queue on both
-    /// tables. The caller has the turn of the main table.
-    async fn rebase(&self, base: Rc<TableVersion>) -> Result<[Rc<TableVersion>; 2], TableError> {
+    /// Completes the handover in a `turn` of the main table, and bases the queue on both tables.
+    async fn rebase(&self, turn: &TableTurn<'_>) -> Result<[Rc<TableVersion>; 2], TableError> {
         let TableCommitter { tables: [main, rejected], queue, .. } = &*self.committer;
-        handover::complete(&base, rejected).await?;
+        let base = turn.loaded();
+        Box::pin(handover::complete(&base, rejected)).await?;
+        Box::pin(handover::realign(turn, rejected)).await?;
         if !has_current_copy(&rejected.current().await?.metadata) {
             rejected.begin().await?.commit(TableChange::default()).await?;
         }

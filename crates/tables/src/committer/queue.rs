@@ -6,6 +6,7 @@
 use ailurus_iceberg::DataFile;
 use ailurus_model::{Offset, PartitionId};
 
+use super::handover::RejectedFiles;
 use crate::messages::{FileDelivery, TablePosition};
 use crate::progress::{CoveredOffsets, TableProgress};
 
@@ -26,12 +27,16 @@ pub(super) struct DeliveryQueue {
 /// The content of the commits for all waiting deliveries.
 pub(super) struct PlannedAppend {
     pub progress: TableProgress,
-    /// The new files of the main table and of the table of rejected records.
-    pub files: [Vec<DataFile>; 2],
+    /// The new files of the main table.
+    pub added: Vec<DataFile>,
     /// See [`FileDelivery::replayed`].
     pub replayed: Vec<DataFile>,
-    /// The offsets at which the table of rejected records continues, if it needs a commit.
-    pub rejected_offsets: Option<Vec<Offset>>,
+    /// The change of the table of rejected records.
+    pub list: RejectedFiles,
+    /// Whether the deliveries need a commit of the list.
+    pub has_rejected: bool,
+    /// Whether the list may have records of which the main table has rows.
+    pub has_replay: bool,
 }
 
 impl DeliveryQueue {
@@ -86,29 +91,44 @@ impl DeliveryQueue {
         files.map(|file| file.columns.len()).sum::<usize>() >= COLUMNS_MAX
     }
 
-    /// Returns the append to a main table with `progress`, on which the queue must be based.
-    pub(super) fn plan(&self, mut progress: TableProgress) -> PlannedAppend {
-        let mut has_rejected = false;
+    /// Returns the append to the tables on which the queue is based.
+    pub(super) fn plan(&self, [main, rejected]: [&TableProgress; 2], now_ms: i64) -> PlannedAppend {
+        let [added, files] =
+            [0, 1].map(|table| self.deliveries.iter().flat_map(|it| it.files[table].clone()).collect());
+        let (mut progress, mut list) = (main.clone(), RejectedFiles { files, ..RejectedFiles::default() });
+        let (mut has_rejected, mut has_replay) = (false, false);
         for range in self.deliveries.iter().flat_map(|delivery| &delivery.ranges) {
             let covered = entry(&mut progress.partitions, range.partition);
             let before = covered.unwrap_or(CoveredOffsets::before(Offset::ZERO));
             assert_eq!(before.next, range.from.rows, "a delivery continues the table");
             // A replay runs up to the main table, because any record may replace a rejected one.
             let replay_end = if range.from.rejected < range.from.rows { range.from.rows } else { Offset::ZERO };
-            let rejected_end = range.rejected_end.max(replay_end);
+            let mut rejected_end = range.rejected_end.max(replay_end);
+            let rows_end = rejected.partition(range.partition.0 as usize).map_or(Offset::ZERO, |it| it.rows_end());
+            let repeated = range.from.next().max(range.log_start)..range.to.next().min(rows_end);
+            if !repeated.is_empty() {
+                rejected_end = rejected_end.max(repeated.end);
+                list.replaced.push((range.partition.0.into(), repeated.start.0..repeated.end.0));
+            }
+            list.missed += (range.log_start.min(before.rejected_end).0 - range.from.rejected.0).max(0).unsigned_abs();
             *covered = Some(CoveredOffsets {
                 next: range.to.rows,
                 checksum: range.to.checksum,
                 rejected_end: before.rejected_end.max(rejected_end),
                 backfill_end: range.to.backfill_end.unwrap_or_default(),
+                compacted_below: range.to.compacted_below,
             });
             progress.missed += range.missed;
-            has_rejected |= rejected_end > range.from.rejected;
+            has_rejected |= rejected_end > range.from.next();
+            has_replay |= replay_end > Offset::ZERO;
         }
-        let files = [0, 1].map(|table| self.deliveries.iter().flat_map(|it| it.files[table].clone()).collect());
+        if !list.replaced.is_empty() {
+            let starts = list.replaced.iter().map(|(partition, offsets)| (*partition, offsets.start));
+            progress.retranslated.add(starts, now_ms);
+        }
+        list.offsets = self.planned.iter().map(|it| it.rejected).collect();
         let replayed = self.deliveries.iter().flat_map(|it| it.replayed.clone()).collect();
-        let rejected_offsets = has_rejected.then(|| self.planned.iter().map(|it| it.rejected).collect());
-        PlannedAppend { progress, files, replayed, rejected_offsets }
+        PlannedAppend { progress, added, replayed, list, has_rejected, has_replay }
     }
 }
 
@@ -118,7 +138,13 @@ fn position(main: Option<CoveredOffsets>, rejected: Option<CoveredOffsets>) -> T
     let rejected = rejected.map_or(Offset::ZERO, |it| it.next);
     let Some(main) = main else { return TablePosition { rejected, ..TablePosition::default() } };
     let rejected = if rejected < main.rejected_end { rejected } else { rejected.max(main.next) };
-    TablePosition { rows: main.next, rejected, checksum: main.checksum, backfill_end: Some(main.backfill_end) }
+    TablePosition {
+        rows: main.next,
+        rejected,
+        checksum: main.checksum,
+        backfill_end: Some(main.backfill_end),
+        compacted_below: main.compacted_below,
+    }
 }
 
 fn entry<T: Default>(list: &mut Vec<T>, partition: PartitionId) -> &mut T {
@@ -146,13 +172,13 @@ mod tests {
         let (mut queue, empty) = (DeliveryQueue::default(), TableProgress::default());
         let (first, of_deposed_leader) = (delivery(&queue, 10), delivery(&queue, 12));
         [first.clone(), first, of_deposed_leader].into_iter().for_each(|it| queue.offer(it));
-        let append = queue.plan(empty.clone());
-        assert_eq!(append.files[0].len(), 1);
+        let append = queue.plan([&empty, &empty], 0);
+        assert_eq!(append.added.len(), 1);
         queue.offer(delivery(&queue, 20));
         // The commit has failed, then takes effect, and is then rolled back.
         for (loaded, files, next) in [(&empty, 2, 20), (&append.progress, 1, 20), (&empty, 0, 0)] {
             queue.rebase(Default::default(), [loaded, &empty], &|_| true);
-            assert_eq!((queue.plan(loaded.clone()).files[0].len(), queue.planned(FIRST).rows.0), (files, next));
+            assert_eq!((queue.plan([loaded, &empty], 0).added.len(), queue.planned(FIRST).rows.0), (files, next));
         }
     }
 

@@ -126,7 +126,7 @@ impl TableCommitter {
     fn add_sizes(&self, status: &mut TableStatus) {
         if let Some((main, rejected)) = self.tables[0].known().zip(self.tables[1].known()) {
             status.measure(&main.metadata_location, &main.metadata);
-            status.missed_offsets = main.progress.missed;
+            status.missed_offsets = main.progress.missed.saturating_add(rejected.progress.missed);
             status.rejected_rows = rejected.metadata.current_snapshot().map_or(0, live_rows);
             status.is_retrying = rows::is_retrying(&rejected);
         }

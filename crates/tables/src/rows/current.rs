@@ -2,7 +2,7 @@
 //!
 //! Translation does not depend on `cleanup.policy`, and writes a tombstone as a row with a flag.
 //! The committer reads the keys of the new files, as many at a time as its memory allows, and
-//! deletes the tombstones and all older rows of these keys. There is no index to keep up to date.
+//! deletes the tombstones and all older rows of these keys.
 //!
 //! The rule spans both tables. A rejected record removes the row of its key, and a newer record
 //! removes a rejected one *before* the main table commits. A retry therefore never finds a rejected
@@ -25,6 +25,9 @@ use crate::table::{Table, TableChange, TableTurn, TableVersion};
 /// removed, it has a new random value after each step. An append that leaves any removes the mark.
 const CURRENT_MARK: &str = "current-rows";
 const COMPLETE: &str = "complete";
+/// The mark of a table of rejected records whose rows were replaced since its last handover. A
+/// rollback would bring these rows back unnoticed, so the next append issues a list.
+pub(crate) const REPLACED_MARK: &str = "replaced";
 /// The memory that an append reserves for each new row. Longer keys take several passes.
 const ROW_BYTES: u64 = 1 << 10;
 /// The memory that an append reserves at least, for reading a row group.
@@ -55,7 +58,7 @@ pub(crate) async fn keep_current(
     // Every commit may need this memory. So a part is left, and no turn is awaited with it.
     let bytes = new_rows.saturating_mul(ROW_BYTES).max(SCAN_BYTES).min(main.pool.job_bytes() / 4 * 3);
     if is_ahead(&searched, &base) {
-        // After a rollback, the rejected records that replace these rows are not delivered again.
+        // After a rollback, the log may lack the rejected records that replace these rows.
         change.marks.insert(CURRENT_MARK, None);
     } else if base.metadata.current_snapshot().is_none() {
         change.marks.insert(CURRENT_MARK, Some(COMPLETE.to_owned()));
@@ -76,7 +79,8 @@ pub(crate) async fn keep_current(
     let [rows, old_rejected, new_rejected] = changes;
     (change.operation, change.added, change.removed) = (rows.operation, rows.added, rows.removed);
     *rejected_files = new_rejected.added;
-    commit_files(rejected_turn, old_rejected).await
+    commit_files(rejected_turn, TableChange { marks: [(REPLACED_MARK, Some(String::new()))].into(), ..old_rejected })
+        .await
 }
 
 /// Returns the change of the main table, and the changes of the table of rejected records before
@@ -160,7 +164,7 @@ pub(super) async fn begin_aligned<'a>(
 }
 
 /// Deletes the selected rows of a table in a commit of their own.
-pub(super) async fn delete_rows(table: &Table, selection: &Arc<RowSelection>) -> Result<(), TableError> {
+async fn delete_rows(table: &Table, selection: &Arc<RowSelection>) -> Result<(), TableError> {
     let turn = table.begin().await?;
     let change = deletion_of(&SnapshotFiles::of(table, &turn.loaded()), selection).await?;
     commit_files(turn, change).await
@@ -181,9 +185,9 @@ impl<'a> KeyPortions<'a> {
         KeyPortions { unread: unread.collect(), open: None }
     }
 
-    /// Selects the rows that the next records replace. The keys take half of `memory_bytes`.
+    /// Selects the rows that the next records replace. The keys take two thirds of `memory_bytes`.
     pub(super) async fn next(&mut self, memory_bytes: u64) -> Result<Option<Arc<RowSelection>>, TableError> {
-        let (mut keys, bytes_max) = (NewestOffsets::default(), memory_bytes / 2);
+        let (mut keys, bytes_max) = (NewestOffsets::default(), memory_bytes / 3 * 2);
         while keys.bytes() <= bytes_max {
             if let Some(scan) = self.open.as_mut().filter(|scan| !scan.is_done()) {
                 let read = scan.fold((keys, bytes_max), |(keys, bytes_max), _, cells| {
@@ -200,7 +204,11 @@ impl<'a> KeyPortions<'a> {
     }
 }
 
-async fn deletion_of(files: &SnapshotFiles, selection: &Arc<RowSelection>) -> Result<TableChange, TableError> {
+/// Returns the change that deletes the selected rows.
+pub(super) async fn deletion_of(
+    files: &SnapshotFiles,
+    selection: &Arc<RowSelection>,
+) -> Result<TableChange, TableError> {
     let mut deletions = RowDeletions::new(files)?;
     Box::pin(deletions.delete_committed(selection)).await?;
     Ok(deletions.finish(Vec::new()))
@@ -226,7 +234,8 @@ fn mark_of(version: &TableVersion) -> Option<&str> {
 }
 
 fn is_ahead(rejected: &TableVersion, main: &TableVersion) -> bool {
-    (0..rejected.progress.partitions.len()).any(|index| next_offset(rejected, index) > next_offset(main, index))
+    let mut partitions = rejected.progress.partitions.iter().enumerate();
+    partitions.any(|(index, covered)| covered.is_some_and(|it| it.rows_end() > next_offset(main, index)))
 }
 
 fn is_behind(rejected: &TableVersion, main: &TableVersion) -> bool {

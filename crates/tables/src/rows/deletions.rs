@@ -1,12 +1,14 @@
 //! Turns selections of rows into the delete files of one commit.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::replace;
 use std::sync::Arc;
 
 use ailurus_iceberg::{DataFile, FileEntry, SnapshotOperation, TableField};
+use ailurus_rt as rt;
 
 use super::files::{LiveDataFile, RowPositions, SnapshotFiles};
-use super::selection::{RowSelection, identity_fields};
+use super::selection::{RowSelection, id_of, identity_fields, integer_bounds};
 use crate::error::TableError;
 use crate::table::TableChange;
 
@@ -18,22 +20,32 @@ pub(super) struct RowDeletions<'a> {
     changed: BTreeMap<String, Option<DataFile>>,
     /// The files that leave the table, by their paths.
     removed: BTreeMap<String, FileEntry>,
+    /// Whether the cache was compared with the snapshot. A second time would evict the added files.
+    has_evicted: bool,
 }
 
 impl<'a> RowDeletions<'a> {
     pub(super) fn new(files: &'a SnapshotFiles) -> Result<Self, TableError> {
         let fields = identity_fields(files.metadata.schema())?;
-        Ok(RowDeletions { files, fields, changed: BTreeMap::new(), removed: BTreeMap::new() })
+        Ok(RowDeletions { files, fields, changed: BTreeMap::new(), removed: BTreeMap::new(), has_evicted: false })
     }
 
     /// Deletes the selected rows of the snapshot.
     pub(super) async fn delete_committed(&mut self, selection: &Arc<RowSelection>) -> Result<(), TableError> {
         let mut listing = self.files.list(self.fields.iter().map(|field| field.id).collect()).await?;
+        let (cache, begun, mut cached) = (&self.files.pool.digests, rt::now(), BTreeSet::new());
         while let Some(live) = listing.next().await? {
-            if Box::pin(self.delete_in(&live, selection)).await? {
+            let has_changed = Box::pin(self.delete_in(&live, selection)).await?;
+            if cache.contains(&live.entry.file.path) {
+                cached.insert(live.entry.file.path.clone());
+            }
+            if has_changed {
                 let emptied = self.changed[&live.entry.file.path].is_none().then_some(live.entry);
                 self.removed.extend(live.own_deletes.into_iter().chain(emptied).map(|it| (it.file.path.clone(), it)));
             }
+        }
+        if !replace(&mut self.has_evicted, true) {
+            cache.evict(&self.files.metadata.uuid, &cached, begun);
         }
         Ok(())
     }
@@ -94,13 +106,39 @@ impl<'a> RowDeletions<'a> {
         if !selection.may_be_in(file, &self.fields) {
             return Ok(RowPositions::default());
         }
+        let (pool, cache) = (&self.files.pool, &self.files.pool.digests);
+        if let Some(digests) = cache.get(&file.path) {
+            let selection = selection.clone();
+            if let Some(selected) = pool.run(move || selection.find_in(&digests)).await {
+                return Ok(selected);
+            }
+        }
+        self.read_selected(file, selection).await
+    }
+
+    /// Reads a file, and leaves the digests of its keys for the next search if they have room.
+    async fn read_selected(&self, file: &DataFile, selection: &Arc<RowSelection>) -> Result<RowPositions, TableError> {
+        let (pool, cache) = (&self.files.pool, &self.files.pool.digests);
         let mut scan = self.files.scan(file, &self.fields).await?;
-        let read = scan.fold((RowPositions::default(), selection.clone()), |(selected, selection), position, cells| {
+        let (first, last) = integer_bounds(file, &self.fields[0]);
+        let (digests, memory) = match matches!(**selection, RowSelection::Replaced(_)) && !cache.contains(&file.path) {
+            true => cache.reserve(file.record_count, last.abs_diff(first).saturating_add(1)).unzip(),
+            false => (None, None),
+        };
+        let state = (RowPositions::default(), digests, selection.clone());
+        let read = scan.fold(state, |(selected, digests, selection), position, cells| {
             if selection.contains(cells) {
                 selected.insert(position);
             }
+            if let (Some(digests), Some(id), Some(key)) = (digests, id_of(cells), cells[2].as_bytes()) {
+                digests.push(position, id, key);
+            }
             Ok(true)
         });
-        Ok(read.await?.0)
+        let (selected, digests, _) = read.await?;
+        if let Some((digests, memory)) = digests.zip(memory) {
+            cache.insert(&self.files.metadata.uuid, &file.path, pool.run(move || digests.sorted()).await, memory);
+        }
+        Ok(selected)
     }
 }

@@ -3,6 +3,7 @@
 //! `current` keeps only the newest row of each key in the tables of a compacted topic. `retry`
 //! moves rejected records to the main table, and `merge` replaces small files. All three read the
 //! table through `files`, and the first two remove a `selection` of rows through `deletions`.
+//! `repair` has the changes of rejected records after a rollback.
 //!
 //! Invariants:
 //! - A row is identified by its partition and offset. A position in a file is committed only on the
@@ -14,6 +15,7 @@ mod current;
 mod deletions;
 mod files;
 mod merge;
+mod repair;
 mod retry;
 mod selection;
 #[cfg(test)]
@@ -24,9 +26,10 @@ use std::rc::Rc;
 use ailurus_base::sync::race;
 use ailurus_rt as rt;
 
-pub(crate) use self::current::keep_current;
+pub(crate) use self::current::{REPLACED_MARK, keep_current};
 pub(crate) use self::merge::merge;
-pub(crate) use self::retry::{is_retrying, request_retry};
+pub(crate) use self::repair::{copy_missing, deletion_of_ranges};
+pub(crate) use self::retry::{is_retrying, request_retry, retry_request};
 use crate::convert::schemas::RecordSchemas;
 use crate::table::Table;
 

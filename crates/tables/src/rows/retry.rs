@@ -3,6 +3,7 @@
 //! The request is a mark of the table of rejected records, so any later committer continues it. A
 //! portion of records is first added to the main table, and then deleted from the other one. The
 //! first step leaves out each record that the main table has, so it can be repeated after a kill.
+//! Both commits record the move, so that the committer notices if a rollback undoes one of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -13,14 +14,15 @@ use ailurus_iceberg::DataFile;
 use ailurus_rt as rt;
 use bytes::Bytes;
 
-use super::current::{KeyPortions, begin_aligned, commit_files, delete_rows, has_replaced_rows, is_current};
+use super::current::{KeyPortions, begin_aligned, deletion_of, has_replaced_rows, is_current};
 use super::deletions::RowDeletions;
 use super::files::SnapshotFiles;
 use super::selection::{RowId, RowSelection, id_of, identity_fields};
 use crate::convert::schemas::RecordSchemas;
 use crate::convert::writer::RowWriter;
 use crate::error::TableError;
-use crate::table::{Table, TableChange, TableVersion};
+use crate::progress::{Revisions, TableProgress};
+use crate::table::{Table, TableChange, TableTurn, TableVersion};
 
 /// The mark of a requested retry. Its value is random, so that a request during a retry repeats it.
 const RETRY_MARK: &str = "retry";
@@ -47,8 +49,12 @@ pub(super) struct RetriedRows {
 
 /// Stores the request to convert all records of the `rejected` table again.
 pub(crate) async fn request_retry(rejected: &Table) -> Result<(), TableError> {
-    let marks = [(RETRY_MARK, Some(format!("{:016x}", rt::random_u64())))].into();
-    rejected.begin().await?.commit(TableChange { marks, ..TableChange::default() }).await
+    rejected.begin().await?.commit(retry_request()).await
+}
+
+/// Returns the change that requests a retry.
+pub(crate) fn retry_request() -> TableChange {
+    TableChange { marks: [(RETRY_MARK, Some(format!("{:016x}", rt::random_u64())))].into(), ..TableChange::default() }
 }
 
 pub(crate) fn is_retrying(rejected: &TableVersion) -> bool {
@@ -58,7 +64,7 @@ pub(crate) fn is_retrying(rejected: &TableVersion) -> bool {
 /// Tries each rejected record once, and removes the request.
 pub(super) async fn run(main: &Table, rejected: &Table, schemas: &mut RecordSchemas) -> Result<(), TableError> {
     let request = rejected.current().await?.progress.marks.get(RETRY_MARK).cloned();
-    let files = begin_aligned(main, rejected).await?.1;
+    let files = Box::pin(begin(main, rejected)).await?;
     let (fields, mut listing) = (TopicRecord::fields(files.metadata.schema())?, files.list(Vec::new()).await?);
     let mut memory = main.pool.reserve(RETRY_BYTES).await;
     let (mut portion, bytes_max) = (RetryPortion::default(), memory.count() as usize / 4);
@@ -86,6 +92,17 @@ pub(super) async fn run(main: &Table, rejected: &Table, schemas: &mut RecordSche
         return Ok(());
     }
     turn.commit(TableChange { marks: [(RETRY_MARK, None)].into(), ..TableChange::default() }).await
+}
+
+/// Returns the rejected records. Their table takes over the moves of which it lacks the deletions,
+/// because this retry completes them.
+async fn begin(main: &Table, rejected: &Table) -> Result<SnapshotFiles, TableError> {
+    let (main_turn, files) = begin_aligned(main, rejected).await?;
+    let (moves, turn) = (main_turn.loaded().progress.retried.clone(), rejected.begin().await?);
+    if turn.loaded().progress.retried.time < moves.time {
+        commit_moves(turn, TableChange::default(), moves).await?;
+    }
+    Ok(files)
 }
 
 impl RetryPortion {
@@ -155,13 +172,30 @@ async fn move_portion(
 
 async fn commit(main: &Table, rejected: &Table, retried: RetriedRows) -> Result<(), TableError> {
     let (turn, rejected_files) = begin_aligned(main, rejected).await?;
-    if has_replaced_rows(main, &turn.loaded()) {
+    let before = turn.loaded().progress.retried.clone();
+    if has_replaced_rows(main, &turn.loaded()) || rejected.current().await?.progress.retried != before {
         return Err(TableError::Conflict);
     }
     let files = [SnapshotFiles::of(main, &turn.loaded()), rejected_files];
     let (change, moved) = plan_move(&files, retried, is_current(&turn.loaded())).await?;
-    commit_files(turn, change).await?;
-    delete_rows(rejected, &moved).await
+    if moved.is_empty() {
+        return Ok(());
+    }
+    let mut moves = before.clone();
+    moves.add(moved.iter().copied(), rt::unix_ms());
+    commit_moves(turn, change, moves.clone()).await?;
+    let turn = rejected.begin().await?;
+    if turn.loaded().progress.retried != before {
+        return Err(TableError::Conflict);
+    }
+    let moved = Arc::new(RowSelection::Records(moved));
+    let change = deletion_of(&SnapshotFiles::of(rejected, &turn.loaded()), &moved).await?;
+    commit_moves(turn, change, moves).await
+}
+
+async fn commit_moves(turn: TableTurn<'_>, change: TableChange, retried: Revisions) -> Result<(), TableError> {
+    let progress = Some(TableProgress { retried, ..turn.loaded().progress.clone() });
+    turn.commit(TableChange { progress, ..change }).await
 }
 
 /// Returns the change of the main table, and the rejected records that it has afterwards. Records
@@ -170,14 +204,14 @@ pub(super) async fn plan_move(
     [main, rejected]: &[SnapshotFiles; 2],
     RetriedRows { tried, converted, files }: RetriedRows,
     has_current_rows: bool,
-) -> Result<(TableChange, Arc<RowSelection>), TableError> {
+) -> Result<(TableChange, BTreeSet<RowId>), TableError> {
     let tried = Arc::new(RowSelection::Records(tried));
     let (present, waiting) = (find_live(main, &tried).await?, find_live(rejected, &tried).await?);
     let compare = move || {
         let surplus = converted.iter().filter(|id| present.contains(id) || !waiting.contains(id)).copied().collect();
-        [surplus, &present | &converted].map(|ids| Arc::new(RowSelection::Records(ids)))
+        (Arc::new(RowSelection::Records(surplus)), &present | &converted)
     };
-    let [surplus, moved] = main.pool.run(compare).await;
+    let (surplus, moved) = main.pool.run(compare).await;
     let mut deletions = RowDeletions::new(main)?;
     deletions.delete_added(&files, &surplus).await?;
     // A value can turn out to be a tombstone, as Debezium's delete events do.
@@ -189,7 +223,10 @@ pub(super) async fn plan_move(
 }
 
 /// Returns the selected records whose rows are not deleted.
-async fn find_live(files: &SnapshotFiles, selection: &Arc<RowSelection>) -> Result<BTreeSet<RowId>, TableError> {
+pub(super) async fn find_live(
+    files: &SnapshotFiles,
+    selection: &Arc<RowSelection>,
+) -> Result<BTreeSet<RowId>, TableError> {
     let fields = &identity_fields(files.metadata.schema())?[..2];
     let mut listing = files.list(fields.iter().map(|field| field.id).collect()).await?;
     let mut found = BTreeSet::new();

@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
+use std::sync::OnceLock;
 
 use ailurus_columns::TableCell;
 use ailurus_columns::mapping::FixedColumn;
 use ailurus_iceberg::{DataFile, Datum, PrimitiveType, TableField, TableSchema};
 
-use super::files::bounds;
+use super::files::{RowPositions, bounds};
+use crate::digests::{FileDigests, RowDigester, SoughtKey};
 use crate::error::TableError;
 
 /// The memory of an entry of [`NewestOffsets`] besides the bytes of its key.
-const ENTRY_BYTES: u64 = 64;
+const ENTRY_BYTES: u64 = 64 + size_of::<SoughtKey>() as u64;
 
 /// The partition and the offset of a record.
 pub(super) type RowId = (i64, i64);
@@ -22,12 +24,16 @@ pub(super) enum RowSelection {
     /// Tombstones, and rows whose key has a newer record.
     Replaced(NewestOffsets),
     Records(BTreeSet<RowId>),
+    /// Ranges of offsets, by partition.
+    Ranges(BTreeMap<i64, Vec<Range<i64>>>),
 }
 
 /// For some keys of each partition, the offset before which their rows are replaced.
 #[derive(Default)]
 pub(super) struct NewestOffsets {
     partitions: BTreeMap<i64, BTreeMap<Box<[u8]>, i64>>,
+    /// The same keys in the order of their digests, from the first search that needs them.
+    sought: OnceLock<(RowDigester, Vec<SoughtKey>)>,
     bytes: u64,
 }
 
@@ -60,6 +66,17 @@ impl NewestOffsets {
         });
         *newest = offset.saturating_add(is_tombstone.into()).max(*newest);
     }
+
+    fn digest_all(&self, digester: RowDigester) -> Vec<SoughtKey> {
+        let mut sought = Vec::with_capacity(self.partitions.values().map(BTreeMap::len).sum());
+        for (&partition, keys) in &self.partitions {
+            for (key, &replaced_before) in keys {
+                sought.push(SoughtKey { digest: digester.digest(partition, key), partition, replaced_before });
+            }
+        }
+        sought.sort_unstable_by_key(|key| key.digest);
+        sought
+    }
 }
 
 impl RowSelection {
@@ -69,8 +86,18 @@ impl RowSelection {
                 let newest = cells[2].as_bytes().and_then(|key| keys.partitions.get(&partition)?.get(key));
                 newest.is_some_and(|newest| offset < *newest)
             }
+            RowSelection::Ranges(ranges) => ranges.get(&partition).into_iter().flatten().any(|it| it.contains(&offset)),
             RowSelection::Records(ids) => ids.contains(&(partition, offset)),
         })
+    }
+
+    /// Returns the selected rows of a file, or `None` if its `digests` cannot tell them.
+    pub(super) fn find_in(&self, digests: &FileDigests) -> Option<RowPositions> {
+        let RowSelection::Replaced(keys) = self else { return None };
+        let (digester, sought) = keys.sought.get_or_init(|| (digests.digester, keys.digest_all(digests.digester)));
+        assert!(*digester == digests.digester, "both tables of a topic use one cache");
+        let mut found = RowPositions::default();
+        digests.find_replaced(sought, |position| found.insert(position)).then_some(found)
     }
 
     /// Returns false if the bounds of the [`identity_fields`] prove that `file` has no such row.
@@ -84,6 +111,11 @@ impl RowSelection {
                 partitions
                     .any(|(_, keys)| keys.range::<[u8], _>(from_lower).next().is_some_and(|(key, _)| **key <= *upper))
             }
+            RowSelection::Ranges(ranges) => {
+                let (lower, upper) = integer_bounds(file, &fields[1]);
+                let partitions = ranges.range(first..).take_while(|(partition, _)| **partition <= last);
+                partitions.flat_map(|(_, ranges)| ranges).any(|it| it.start <= upper && lower < it.end)
+            }
             RowSelection::Records(ids) => {
                 let (lower, upper) = integer_bounds(file, &fields[1]);
                 let from = |id: RowId| ids.range(id..).next().copied();
@@ -95,7 +127,7 @@ impl RowSelection {
     }
 }
 
-fn integer_bounds(file: &DataFile, field: &TableField) -> (i64, i64) {
+pub(super) fn integer_bounds(file: &DataFile, field: &TableField) -> (i64, i64) {
     let read = |bytes| TableCell::Value(Datum::from_bytes(PrimitiveType::Long, bytes)?).as_long();
     bounds(file, field.id).and_then(|(lower, upper)| read(lower).zip(read(upper))).unwrap_or((i64::MIN, i64::MAX))
 }

@@ -20,6 +20,7 @@ use super::merge::{MergeRound, rewrite};
 use super::retry::{RetriedRows, plan_move};
 use super::selection::{id_of, identity_fields};
 use crate::convert::writer::RowWriter;
+use crate::digests::UNUSED_TIME_MAX;
 use crate::maintenance::write_snapshot;
 use crate::pool::WorkPool;
 use crate::store::TableStore;
@@ -36,10 +37,22 @@ fn tables(partitioning: &str) -> [SnapshotFiles; 2] {
     let (store, pool) = (TableStore::new(ObjectStore::simulated(), "s3://lake"), WorkPool::new(MEMORY_BYTES as u64));
     [(TableLayout::Raw, partitioning), (TableLayout::Rejected, "")].map(|(layout, partitioning)| {
         let spec = Partitioning::parse(partitioning).unwrap().bind(&layout.schema(), &[]).unwrap();
-        let metadata =
-            TableMetadata::new(String::new(), "s3://lake/t".into(), layout.schema(), spec, BTreeMap::new(), 0);
+        let metadata = TableMetadata::new(
+            rt::random_u64().to_string(),
+            "s3://lake/t".into(),
+            layout.schema(),
+            spec,
+            BTreeMap::new(),
+            0,
+        );
         SnapshotFiles { store: store.clone(), pool: pool.clone(), metadata: Arc::new(metadata) }
     })
+}
+
+/// Gives the tables the empty cache of a new committer.
+fn forget_digests([main, rejected]: &mut [SnapshotFiles; 2]) {
+    main.pool = WorkPool::new(MEMORY_BYTES as u64);
+    rejected.pool = main.pool.clone();
 }
 
 /// Returns records from `first` on. `a=1` has a value, `a=?` is rejected, and `a` is a tombstone.
@@ -81,9 +94,13 @@ async fn add(table: &mut SnapshotFiles, added: Vec<DataFile>) {
     commit(table, TableChange { operation: SnapshotOperation::Overwrite, added, ..TableChange::default() }).await;
 }
 
-/// Appends records with memory for only four keys at a time.
+/// Appends records with memory for only three keys at a time.
 async fn upsert(tables: &mut [SnapshotFiles; 2], records: &[TopicRecord]) {
-    let changes = replace_rows(tables, translate(tables, records).await, &[], 400).await.unwrap();
+    upsert_within(tables, records, 400).await;
+}
+
+async fn upsert_within(tables: &mut [SnapshotFiles; 2], records: &[TopicRecord], memory_bytes: u64) {
+    let changes = replace_rows(tables, translate(tables, records).await, &[], memory_bytes).await.unwrap();
     for (table, change) in [0, 1, 1].into_iter().zip(changes) {
         commit(&mut tables[table], change).await;
     }
@@ -144,6 +161,9 @@ fn random_records_and_overlapping_merges_leave_the_newest_record_of_each_key() {
             };
             let mut batch = records(10 * round, &Vec::from_iter((0..10).map(word)).join(" "));
             batch.iter_mut().for_each(|record| record.partition = (rt::random_u64() % 2) as i32);
+            if round % 10 == 9 {
+                forget_digests(&mut tables);
+            }
             upsert(&mut tables, &batch).await;
             newest.extend(batch.into_iter().map(|record| ((record.partition, record.key.clone()), record)));
             for (table, has_rejected) in tables.iter_mut().zip([false, true]) {
@@ -180,11 +200,79 @@ fn a_file_is_not_read_for_keys_or_partitions_outside_of_its_bounds() {
     run(async || {
         let mut tables = tables("");
         upsert(&mut tables, &records(0, "k=1 m=1")).await;
+        forget_digests(&mut tables);
         with_store(|store| store.objects().retain(|name, _| !name.ends_with(".parquet")));
         for (partition, text, is_read) in [(0, "a z", false), (1, "k", false), (0, "k", true), (0, "m", true)] {
             let batch = Vec::from_iter(records(2, text).into_iter().map(|record| TopicRecord { partition, ..record }));
             assert_eq!(replace_rows(&tables, translate(&tables, &batch).await, &[], 400).await.is_err(), is_read);
         }
+    });
+}
+
+/// Appends 100 new keys that are spread over the bounds of all files.
+async fn insert_spread(tables: &mut [SnapshotFiles; 2], round: i64) {
+    let text = Vec::from_iter((0..100).map(|key| format!("{key}-{round}=1"))).join(" ");
+    upsert_within(tables, &records(100 * round, &text), MEMORY_BYTES as u64).await;
+}
+
+/// Returns the number of data files that a search for an absent key reads.
+async fn files_read(tables: &[SnapshotFiles; 2]) -> u64 {
+    let gets_for = async |text| {
+        let before = with_store(|store| store.counts().gets);
+        replace_rows(tables, translate(tables, &records(1 << 20, text)).await, &[], 400).await.unwrap();
+        with_store(|store| store.counts().gets) - before
+    };
+    // The second key is outside of all bounds.
+    gets_for("5=1").await - gets_for("z=1").await
+}
+
+#[test]
+fn neither_a_backfill_nor_spread_updates_read_a_committed_data_file() {
+    run(async || {
+        let (mut tables, mut hidden) = (tables(""), Vec::new());
+        for round in 0..20 {
+            insert_spread(&mut tables, round).await;
+            with_store(|store| hidden.extend(store.objects().extract_if(.., |name, _| name.ends_with(".parquet"))));
+        }
+        let text = Vec::from_iter((0..20).map(|round| format!("7-{round}=2"))).join(" ");
+        upsert(&mut tables, &records(2000, &text)).await;
+        with_store(|store| store.objects().extend(hidden));
+        assert_eq!(offsets(&tables[0]).await, Vec::from_iter((0..2020).filter(|it| it % 100 != 7 || *it >= 2000)));
+        forget_digests(&mut tables);
+        assert_eq!([files_read(&tables).await, files_read(&tables).await], [20, 0]);
+    });
+}
+
+#[test]
+fn a_full_cache_keeps_its_files_until_they_are_merged_or_unused() {
+    run(async || {
+        // The cache has room for four files of 100 rows, or for one of 600.
+        let (mut first, mut second, pool) = (tables(""), tables(""), WorkPool::new(8 * 12_000));
+        for tables in [&mut first, &mut second] {
+            tables[0].pool = pool.clone();
+            for round in 0..6 {
+                insert_spread(tables, round).await;
+            }
+        }
+        let three_searches = async |it: &[_; 2]| [files_read(it).await, files_read(it).await, files_read(it).await];
+        assert_eq!(three_searches(&first).await, [2, 2, 2]);
+        let merges = copy_all(&first[0]).await;
+        commit_merges(&mut first[0], merges).await;
+        assert_eq!(three_searches(&first).await, [1, 1, 0]);
+        assert_eq!(three_searches(&second).await, [6, 6, 6]);
+        rt::sleep(UNUSED_TIME_MAX).await;
+        assert_eq!(three_searches(&second).await, [6, 6, 2]);
+    });
+}
+
+#[test]
+fn a_replayed_record_replaces_only_the_older_rows_of_a_cached_file() {
+    run(async || {
+        let mut tables = tables("");
+        upsert(&mut tables, &[records(1, "a=1"), records(4, "b=1 c=1")].concat()).await;
+        upsert(&mut tables, &records(0, "c=?")).await;
+        upsert(&mut tables, &records(2, "a=? b=?")).await;
+        assert_eq!(offsets(&tables[0]).await, [4, 5]);
     });
 }
 

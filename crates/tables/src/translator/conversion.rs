@@ -5,9 +5,12 @@ use std::collections::VecDeque;
 use ailurus_columns::mapping::{MappedRecord, TableLayout, TopicRecord};
 use ailurus_iceberg::{PartitionSpec, TableSchema};
 use ailurus_model::Offset;
-use ailurus_record::{BatchHeader, Limits, OversizedRecord, Record, Unlimited, at_once, read_fitting_records};
+use ailurus_record::{
+    BatchHeader, Limits, OversizedRecord, Record, RecordStream, Unlimited, at_once, read_fitting_records,
+};
 use ailurus_schema::SchemaKey;
 use ailurus_tier::RemoteBatch;
+use bytes::Bytes;
 
 use crate::convert::writer::RowWriter;
 use crate::error::TableError;
@@ -19,6 +22,8 @@ const RECORD_BYTES_MAX: usize = 16 << 20;
 const HEADERS_MAX: usize = 65_536;
 /// The rejected records get the memory of a conversion divided by this number.
 const REJECTED_PART: usize = 8;
+/// The reason of a replayed record that can be converted.
+const REPLAY_REASON: &str = "the record was in neither table after a rollback or a drop: a retry converts it";
 
 /// The rows of one delivery.
 pub(super) struct BatchConversion {
@@ -38,6 +43,14 @@ pub(super) enum Interruption {
     /// The main table or the table of rejected records lacks these encoded columns.
     NeedsColumns([Option<String>; 2]),
     Failed(TableError),
+}
+
+/// A second reader of a batch, for the keys of records that are too large. In a compacted topic,
+/// such a record must still remove the old row of its key.
+struct OversizedKeys<'a> {
+    batch: &'a Bytes,
+    bytes_max: usize,
+    stream: Option<RecordStream<'a, Unlimited>>,
 }
 
 impl BatchConversion {
@@ -79,9 +92,12 @@ impl BatchConversion {
 
     fn convert_batch(&mut self, batch: &RemoteBatch, range: &mut DeliveredRange) -> Result<(), Interruption> {
         let (header, bytes_max, mut outcome) = (&batch.header, self.record_bytes_max, Ok(()));
+        let mut keys = OversizedKeys { batch: &batch.bytes, bytes_max, stream: None };
         let visit = |record: Result<Record, OversizedRecord>| {
             if outcome.is_ok() {
-                let record = record.map_err(|it| (it.offset, format!("the record has more than {bytes_max} bytes")));
+                let record = record.map_err(|it| {
+                    (it.offset, keys.at(it.offset), format!("the record has more than {bytes_max} bytes"))
+                });
                 outcome = self.convert_record(header, record, range);
             }
         };
@@ -89,18 +105,20 @@ impl BatchConversion {
         outcome?;
         match read {
             // One rejected row names the cause. The other offsets of the batch count as missed.
-            Err(error) if range.to.next() < header.next_offset() => {
-                self.convert_record(header, Err((range.to.next(), format!("the batch is unreadable: {error}"))), range)
-            }
+            Err(error) if range.to.next() < header.next_offset() => self.convert_record(
+                header,
+                Err((range.to.next(), None, format!("the batch is unreadable: {error}"))),
+                range,
+            ),
             _ => Ok(()),
         }
     }
 
-    /// Converts a record, or rejects the offset of an unreadable one.
+    /// Converts a record, or rejects the offset and the key of an unreadable one.
     fn convert_record(
         &mut self,
         header: &BatchHeader,
-        record: Result<Record, (Offset, String)>,
+        record: Result<Record, (Offset, Option<Bytes>, String)>,
         range: &mut DeliveredRange,
     ) -> Result<(), Interruption> {
         let (Record { offset, timestamp, key, value, headers }, unreadable) = match record {
@@ -109,8 +127,8 @@ impl BatchConversion {
                 (Record { value: None, headers: Default::default(), ..record }, Some(reason))
             }
             Ok(record) => (record, None),
-            Err((offset, reason)) => {
-                let (key, value, headers) = Default::default();
+            Err((offset, key, reason)) => {
+                let (value, headers) = Default::default();
                 (Record { offset, timestamp: header.max_timestamp, key, value, headers }, Some(reason))
             }
         };
@@ -123,10 +141,10 @@ impl BatchConversion {
         }
         let (partition, headers) = (range.partition.0, headers.iter().collect());
         let record = TopicRecord { partition, offset: offset.0, timestamp, key, value, headers };
-        if let Some(reason) = if unreadable.is_some() { unreadable } else { self.append(&record)? } {
-            if offset >= range.to.rejected {
-                self.reject(&record, &reason)?;
-            }
+        let reason = if unreadable.is_some() { unreadable } else { self.append(&record)? };
+        // A replay rejects every record. The committer keeps only those that the main table lacks.
+        if let Some(reason) = reason.as_deref().or(self.is_replay.then_some(REPLAY_REASON)) {
+            self.reject(&record, reason)?;
             range.rejected_end = offset.next();
         }
         range.extend(offset.next(), checksum_of(header));
@@ -152,15 +170,37 @@ impl BatchConversion {
         {
             MappedRecord::Written => Ok(()),
             MappedRecord::NeedsColumns(wanted) => Err(Interruption::NeedsColumns([None, Some(wanted.encode())])),
-            // A record that exceeds the limit of a row loses its value, and then its key.
+            // A record that exceeds the limit of a row loses its value and headers, then its key.
             MappedRecord::Rejected(_)
                 if record.value.is_some() || record.key.is_some() || !record.headers.is_empty() =>
             {
-                let key = record.value.as_ref().and(record.key.clone());
+                let key = record.key.clone().filter(|_| record.value.is_some() || !record.headers.is_empty());
                 self.reject(&TopicRecord { key, value: None, headers: Vec::new(), ..*record }, reason)
             }
             MappedRecord::Rejected(_) | MappedRecord::NeedsSchema(_) => {
                 Err(TableError::Stopped("the columns of the table of rejected records do not fit".to_owned()).into())
+            }
+        }
+    }
+}
+
+impl OversizedKeys<'_> {
+    /// Returns the key at `offset`, unless the key alone is too large for a row. The offsets
+    /// ascend, and the first reader has passed them without an error.
+    fn at(&mut self, offset: Offset) -> Option<Bytes> {
+        if self.stream.is_none() {
+            self.stream = at_once(RecordStream::open(self.batch, &Limits::STORED, &Unlimited)).ok();
+        }
+        loop {
+            let mut key = Vec::new();
+            let mut collect = |piece: &[u8]| {
+                if key.len() <= self.bytes_max {
+                    key.extend_from_slice(piece);
+                }
+            };
+            let record = at_once(self.stream.as_mut()?.next(&mut collect)).ok()??;
+            if record.offset == offset {
+                return (record.has_key && key.len() <= self.bytes_max).then(|| key.into());
             }
         }
     }

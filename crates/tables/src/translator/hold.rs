@@ -19,6 +19,11 @@ pub(super) struct RetentionHold {
 }
 
 impl RetentionHold {
+    /// Returns the offset before which records no longer wait for the table.
+    pub(super) fn overdue(&self) -> Offset {
+        self.overdue
+    }
+
     /// Returns the offset before which records may be removed at the time `now`, if the table has
     /// those before `covered` and the log has those before `end`.
     pub(super) fn release(&mut self, covered: Offset, end: Offset, now: Duration, hold_max: Duration) -> Offset {

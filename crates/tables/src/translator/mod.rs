@@ -4,13 +4,14 @@
 //! A translator has no progress of its own. Each answer of the committer says where to continue.
 //!
 //! `replica` has the state of one replica, and `hold` its bound on retention. A `pass` gets batches
-//! from `reading`, and rows from `conversion`.
+//! from `reading`, and rows from `conversion`. `tombstones` checks the ranges of a backfill.
 
 mod conversion;
 mod hold;
 mod pass;
 mod reading;
 mod replica;
+mod tombstones;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -10,6 +10,7 @@ use ailurus_rt::{self as rt, Instant};
 use super::conversion::{BatchConversion, Interruption};
 use super::reading::next_batches;
 use super::replica::TableReplica;
+use super::tombstones;
 use crate::convert::schemas::RecordSchemas;
 use crate::error::TableError;
 use crate::messages::{DeliveredRange, FileDelivery, TableShapes};
@@ -44,6 +45,10 @@ type Converted = (Box<BatchConversion>, Result<(), Interruption>);
 impl TranslationPass<'_> {
     /// Translates the records of verified `replicas` until the memory or the time is used up.
     pub(super) async fn run(mut self, replicas: &[Rc<TableReplica>]) -> Result<TranslatedFiles, TableError> {
+        let mut compacted = Vec::new();
+        for replica in replicas {
+            compacted.push(replica.compacted_below().await);
+        }
         let mut ranges = Vec::from_iter(replicas.iter().map(|replica| replica.open_range()));
         let mut pairs = replicas.iter().zip(&ranges);
         let (written, mut result) = match pairs.any(|(it, range)| range.to.next() < it.partition.committed_stable_end())
@@ -51,7 +56,10 @@ impl TranslationPass<'_> {
             true => self.write_files(replicas, &mut ranges).await?,
             false => Default::default(),
         };
-        for (replica, range) in replicas.iter().zip(&ranges) {
+        for ((replica, range), compacted_below) in replicas.iter().zip(&mut ranges).zip(compacted) {
+            if let Some(compacted_below) = compacted_below.filter(|_| range.to != range.from) {
+                tombstones::count_missed(range, compacted_below, replica.tombstones_removed_below());
+            }
             replica.trust(range.to);
             replica.fault.replace(self.faults.remove(&range.partition));
         }

@@ -101,12 +101,36 @@ impl TableReplica {
             range.to.backfill_end = Some(end);
             range.extend(first.min(start), 0);
         }
-        if range.to.rejected < range.to.rows.min(start) {
-            let (from, to) = (range.to.rejected, range.to.rows.min(start));
-            tracing::warn!(partition = %id, %from, %to, "the table of rejected records lacks offsets that the log has deleted");
-        }
+        range.log_start = start;
         range.skip(start, Offset::ZERO);
         range
+    }
+
+    /// Returns an offset such that the log has no value that a tombstone before it deletes, or
+    /// `None` after the backfill.
+    pub(super) async fn compacted_below(&self) -> Option<Offset> {
+        if self.position.get().backfill_end == Some(Offset::ZERO) {
+            return None;
+        }
+        if !self.partition.config().cleanup_policy.compact {
+            return Some(Offset::ZERO);
+        }
+        let log = self.partition.replica().log();
+        let empty_piece = log.copy_source().read_piece(log.drained(), Some(log.drained()), 0).await;
+        // A lower offset is always true, and the pass reports a log that cannot be read.
+        Some(empty_piece.map_or(Offset::ZERO, |piece| piece.compacted_below).max(self.tombstones_removed_below()))
+    }
+
+    /// Returns the offset from which the log has all tombstones that the table would apply.
+    pub(super) fn tombstones_removed_below(&self) -> Offset {
+        let config = self.partition.config();
+        let on_disk = self.partition.replica().log().copy_source().tombstones_removed_below();
+        match (config.cleanup_policy.compact, ailurus_cluster::store::rules::copies(&config)) {
+            (false, _) => Offset::ZERO,
+            (true, false) => on_disk,
+            // The tier does not record the tombstones that it removes.
+            (true, true) => on_disk.max(self.hold.borrow().overdue()),
+        }
     }
 
     /// Notes that `position` was reached by reading this log, and needs no comparison with it.

@@ -4,6 +4,7 @@
 //! The reader shares the decoders of files with the brokers, but no decision about which rows
 //! exist. Real engines read the same formats in `compat/tables`.
 
+mod catalog;
 mod file;
 
 use std::cell::RefCell;
@@ -19,6 +20,7 @@ use ailurus_iceberg::{
 };
 use bytes::Bytes;
 
+pub use catalog::PlainCatalog;
 pub use file::{Row, ScannedFile, StoredRow, text_of};
 
 /// The `iceberg.storage.url` of simulated brokers.

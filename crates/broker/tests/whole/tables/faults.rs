@@ -174,3 +174,30 @@ fn a_new_leader_still_has_the_records_that_wait() {
         assert_eq!(Vec::from_iter(rows.iter().map(|row| row["offset"].clone())), [0, 1, 0, 1, 0, 1]);
     });
 }
+
+#[test]
+fn a_retry_is_accepted_during_a_long_search_for_replaced_rows() {
+    with_lake(async |broker| {
+        const FILES: u8 = 80;
+        let settings = [("cleanup.policy", "compact"), ("iceberg.maintenance.enable", "false")];
+        broker.create("t", 1, &[RAW, &settings].concat()).await;
+        let produce = async |keys: Vec<u8>| {
+            let mut batch = BatchBuilder::new();
+            keys.into_iter().for_each(|key| _ = batch.push(rt::unix_ms(), Some(&[key]), Some(b"v"), &[]));
+            client().produce("t", 0, batch.build(), Acks::All).await.unwrap();
+        };
+        for key in 0..FILES {
+            produce(vec![key, FILES + key]).await;
+            until_covered().await;
+        }
+        with_store(|store| store.set_faults(StoreFaults { latency: Duration::from_millis(200), ..Default::default() }));
+        let puts = || with_store(|store| store.counts().puts);
+        let before = puts();
+        produce((0..FILES).collect()).await;
+        until("the search has written a delete file", async || puts() >= before + 2).await;
+        client().alter_table(&action("retry")).await.unwrap();
+        assert!(puts() < before + u64::from(FILES), "the request has waited for the search");
+        set_outage(false);
+        assert_eq!(until_covered().await.rows, 2 * i64::from(FILES));
+    });
+}

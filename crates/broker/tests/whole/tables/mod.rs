@@ -1,7 +1,8 @@
-//! Iceberg tables with the built-in catalog, read with the simulator's reader. The simulator has
-//! the external catalog and the random faults.
+//! Iceberg tables of whole brokers, read with the simulator's reader. The simulator has the
+//! random faults.
 
 mod current_rows;
+mod external;
 mod faults;
 mod lifecycle;
 mod maintenance;
@@ -46,8 +47,11 @@ const MAIN: &str = "kafka";
 const REJECTED: &str = "kafka_rejected";
 
 /// Gives the tables of a broker the simulated store, and tiny limits.
-pub(super) fn simulate(mut options: BrokerOptions) -> BrokerOptions {
-    let catalog = CatalogEffects::with_transport(Arc::new(|_| Box::pin(std::future::pending())));
+pub(super) fn simulate(options: BrokerOptions) -> BrokerOptions {
+    simulate_with(options, CatalogEffects::with_transport(Arc::new(|_| Box::pin(std::future::pending()))))
+}
+
+fn simulate_with(mut options: BrokerOptions, catalog: CatalogEffects) -> BrokerOptions {
     let effects = TableEffects { store: Some(ObjectStore::simulated()), catalog, limits: TableLimits::tiny() };
     *options.services.iter_mut().find(|row| row.name == "iceberg").unwrap() = ServiceRow::iceberg(Some(effects));
     options

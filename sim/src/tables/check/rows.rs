@@ -36,13 +36,10 @@ pub(super) fn surplus_row(table: &TableHistory, index: usize) -> Option<String> 
     let (records, topic, version) = (table.records.as_ref()?, &table.topic, &table.versions[index]);
     let (newest, is_final, mut keys) = (newest_offsets(records), is_final(table, index), BTreeSet::new());
     let is_rolled_back = table.versions[..index].iter().any(|version| version.author == Author::Rollback);
-    let mut objection = |position @ (partition, offset): (i64, i64), reason: &Value| {
+    let mut objection = |position @ (partition, offset): (i64, i64)| {
         let Some(record) = records.get(&position) else { return Some("is no committed record") };
+        let is_undecided = !is_final && table.is_rejected && may_be_rejected(topic, record);
         let newest = newest[&(partition, &record.key)];
-        // A replay rejects a replaced record until it reaches the newer one.
-        let is_replayed = reason.as_str().is_some_and(|reason| reason.contains("after a rollback"));
-        let awaits_newer = is_replayed && topic.is_compacted() && newest > offset;
-        let is_undecided = !is_final && table.is_rejected && (may_be_rejected(topic, record) || awaits_newer);
         if is_undecided {
             None
         } else if is_garbage(topic, record) != table.is_rejected {
@@ -57,9 +54,7 @@ pub(super) fn surplus_row(table: &TableHistory, index: usize) -> Option<String> 
             (topic.is_compacted() && is_stale).then_some("is not the one current row of its key")
         }
     };
-    version.rows().find_map(|row| {
-        objection(row.position, &row.json["reason"]).map(|objection| format!("{} {objection}", row.json))
-    })
+    version.rows().find_map(|row| objection(row.position).map(|objection| format!("{} {objection}", row.json)))
 }
 
 pub(super) fn wrong_value(table: &TableHistory, index: usize) -> Option<String> {

@@ -1,8 +1,15 @@
 //! Tables of compacted topics, retries of rejected records, and merges.
 
+use ailurus_client::admin::TopicSpec;
+use ailurus_record::Codec;
+use ailurus_wire::elect_leaders::ElectLeadersRequest;
+
 use super::*;
+use crate::trio::{on_three, try_call};
 
 const COMPACT: Settings = &[("cleanup.policy", "compact"), ("min.compaction.lag.ms", "86400000")];
+const EAGER: Settings =
+    &[("min.compaction.lag.ms", "0"), ("max.compaction.lag.ms", "200"), ("delete.retention.ms", "0")];
 
 /// Creates `t` and the schema with the id 1.
 async fn create(broker: Broker, settings: Settings) {
@@ -146,4 +153,146 @@ fn files_are_merged_only_while_maintenance_is_on() {
         until_status(&client(), |table| table.files == 1).await;
         check_offsets(broker, 0..12).await;
     });
+}
+
+#[test]
+fn a_record_that_is_too_large_removes_the_row_of_its_key() {
+    with_lake(async |broker| {
+        create(broker, COMPACT).await;
+        write("a=1 b=1 c=1 d=1 e=1").await;
+        let (mut batch, large) = (BatchBuilder::new().codec(Codec::Zstd), vec![0; 65 << 20]);
+        for (key, value) in [(b"a", Some(&large[..17 << 20])), (b"b", None), (b"c", Some(&large[..17 << 20]))] {
+            batch.push(rt::unix_ms(), Some(key), value, &[]);
+        }
+        client().produce("t", 0, batch.build(), Acks::All).await.unwrap();
+        check_offsets(broker, [3, 4]).await;
+        // This tombstone can be read, but its header exceeds the limit of a row.
+        alter("t", &[("max.message.bytes", "70000000")]).await.unwrap();
+        let mut batch = BatchBuilder::new().codec(Codec::Zstd);
+        batch.push(rt::unix_ms(), Some(b"d"), None, &[(Default::default(), Some(&large))]);
+        client().produce("t", 0, batch.build(), Acks::All).await.unwrap();
+        write("a=1").await;
+        check(broker, &[4, 9], &[7, 8]).await;
+    });
+}
+
+fn set_latency(ms: u64) {
+    with_store(|store| store.set_faults(StoreFaults { latency: Duration::from_millis(ms), ..Default::default() }));
+}
+
+#[test]
+fn rejected_records_are_merged_and_a_retry_is_accepted_during_a_long_search() {
+    with_lake(async |broker| {
+        create(broker, COMPACT).await;
+        let settings = [("iceberg.partition.by", "truncate(2,offset)"), ("iceberg.maintenance.enable", "false")];
+        alter("t", &settings).await.unwrap();
+        until_covered().await;
+        let keys = |step| Vec::from_iter((0..300).step_by(step).map(|key| format!("k{key}"))).join(" ");
+        write(&format!("{}=1", keys(1).replace(' ', "=1 "))).await;
+        for round in 0..10 {
+            write(&format!("a{round}=9 b{round}=9")).await;
+        }
+        set_latency(50);
+        let (tombstones, before) = (format!("a0 {}", keys(2)), location(broker, MAIN).await);
+        let writer = rt::spawn(rt::TaskClass::Cluster, async move { write(&tombstones).await });
+        rt::sleep(Duration::from_secs(2)).await;
+        client().alter_table(&action("retry")).await.unwrap();
+        alter("t", &[("iceberg.maintenance.enable", "true")]).await.unwrap();
+        let is_merged = async || read(&location(broker, REJECTED).await, |table| table.files().unwrap().len()) == 1;
+        until("the rejected records are merged", is_merged).await;
+        assert_eq!(location(broker, MAIN).await, before, "the search has ended");
+        set_latency(0);
+        writer.await;
+        check(broker, &Vec::from_iter((1..300).step_by(2)), &Vec::from_iter(301..320)).await;
+    });
+}
+
+/// Writes a value and its tombstone, with records for several commits in between.
+async fn write_distant_tombstone(client: &Client) {
+    for (offset, key) in (0..16).chain([0, 17]).enumerate() {
+        let value = Vec::from_iter((0..60_000).flat_map(|_| rt::random_u64().to_le_bytes()));
+        let mut batch = BatchBuilder::new();
+        batch.push(rt::unix_ms(), Some(&[key]), (offset != 16).then_some(&value[..]), &[]);
+        client.produce("t", 0, batch.build(), Acks::All).await.unwrap();
+    }
+}
+
+/// Writes 20 further keys slowly, because a tombstone expires only in a later pass of compaction.
+async fn keep_compacting(client: &Client) {
+    for key in 100..120 {
+        let mut batch = BatchBuilder::new();
+        batch.push(rt::unix_ms(), Some(&[key]), Some(b"v"), &[]);
+        let batch = batch.build();
+        until("the key is written", async || client.produce("t", 0, batch.clone(), Acks::All).await.is_ok()).await;
+        rt::sleep(Duration::from_secs(1)).await;
+    }
+}
+
+async fn configure(client: &Client, settings: Settings) {
+    let changes = Vec::from_iter(settings.iter().map(|&(name, value)| ConfigUpdate::Set(name.into(), value.into())));
+    let is_set = async || client.alter_configs(&Resource::Topic("t".into()), &changes, false).await.is_ok();
+    until("the settings are changed", is_set).await;
+}
+
+/// Turns the table on, and waits for its first rows.
+async fn begin_backfill(client: &Client) {
+    set_latency(300);
+    configure(client, &[("iceberg.mode", "raw"), ("iceberg.target.lag.ms", "100")]).await;
+    assert_eq!(&*until_status(client, |table| table.rows > 0).await.state, "backfilling");
+}
+
+#[test]
+fn a_backfill_reports_a_tombstone_that_a_new_leader_has_removed() {
+    const SETTINGS: Settings =
+        &[("iceberg.storage.url", STORAGE_URL), ("iceberg.memory.bytes", "8388608"), ("log.cleaner.backoff.ms", "200")];
+    const WITHOUT_COMPACTION: Settings = &[SETTINGS[0], SETTINGS[1], ("log.cleaner.enable", "false")];
+    on_three(SETTINGS, async |trio| {
+        let configs = COMPACT.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+        let topic = TopicSpec { name: "t".into(), partitions: 1, replicas: 3, configs };
+        registry::client_of("b1").create_topics(&[topic], false).await.unwrap();
+        write_distant_tombstone(&registry::client_of("b1")).await;
+        let mut first = 1;
+        while !trio.look_at(first, "t", |it| it.is_leader()).await {
+            first += 1;
+        }
+        trio.kill(first);
+        let client = registry::client_of(&format!("b{}", first % 3 + 1));
+        trio.start_with(first, WITHOUT_COMPACTION, &[1, 2, 3]);
+        rt::sleep(Duration::from_secs(5)).await;
+        let elect = ElectLeadersRequest { topic_partitions: None, timeout_ms: 1000, ..Default::default() };
+        let leads =
+            async || try_call(first, 1, &elect).await.is_ok() && trio.look_at(first, "t", |it| it.is_leader()).await;
+        until("the broker without compaction leads", leads).await;
+        configure(&client, EAGER).await;
+        keep_compacting(&client).await;
+        for other in (1..=3).filter(|other| *other != first) {
+            let removed = || trio.look_at(other, "t", |it| it.replica().log().copy_source().tombstones_removed_below());
+            until("the tombstone is removed", async || removed().await.0 > 0).await;
+        }
+        begin_backfill(&client).await;
+        trio.kill(first);
+        set_latency(0);
+        let status = until_covered_at(&client).await;
+        assert_eq!((status.rows, status.missed_offsets), (37, 1));
+        client.alter_table(&action("drop")).await.unwrap();
+        until_status(&client, |table| (table.rows, table.missed_offsets, table.lag_offsets) == (36, 0, 0)).await;
+    });
+}
+
+#[test]
+fn a_backfill_reports_a_tombstone_that_is_removed_after_the_hold() {
+    for tier in [&[], TIERED] {
+        with_lake(async move |broker| {
+            broker.create("t", 1, &[COMPACT, tier].concat()).await;
+            write_distant_tombstone(&client()).await;
+            begin_backfill(&client()).await;
+            alter("t", &[SCHEMA, EAGER, &[("iceberg.hold.max.ms", "5000")]].concat()).await.unwrap();
+            set_latency(0);
+            keep_compacting(&client()).await;
+            rt::sleep(Duration::from_secs(30)).await;
+            alter("t", RAW).await.unwrap();
+            let status = until_covered().await;
+            assert_eq!((status.rows, status.missed_offsets), (37, 1), "{tier:?}");
+        });
+    }
 }

@@ -34,6 +34,8 @@ pub(super) struct BatchConversion {
     pub is_sparse: bool,
     /// Whether only the table of rejected records catches up. No other row is committed then.
     pub is_replay: bool,
+    /// The first absent offset that a backfill has passed after a record of the current partition.
+    pub first_gap: Option<Offset>,
 }
 
 /// The reason why a conversion has ended before a record.
@@ -62,6 +64,7 @@ impl BatchConversion {
             record_bytes_max: RECORD_BYTES_MAX.max(batch_bytes_max),
             is_sparse: false,
             is_replay: false,
+            first_gap: None,
         })
     }
 
@@ -86,7 +89,11 @@ impl BatchConversion {
     }
 
     /// Extends `range` over offsets before `end` that were compacted or lost.
-    pub(super) fn skip(&self, range: &mut DeliveredRange, end: Offset) {
+    pub(super) fn skip(&mut self, range: &mut DeliveredRange, end: Offset) {
+        let may_have_rows = range.from.backfill_end.is_some() || range.to.rows > range.log_start;
+        if range.to.rows < end.min(range.to.backfill_end.unwrap_or_default()) && may_have_rows {
+            self.first_gap.get_or_insert(range.to.rows);
+        }
         range.skip(end, range.to.backfill_end.filter(|_| !self.is_sparse).unwrap_or(end));
     }
 

@@ -87,6 +87,9 @@ impl TranslationPass<'_> {
         for (place, range) in ranges.iter_mut().enumerate().filter(|(_, range)| needs_replay(range) == is_replay) {
             let outcome;
             (conversion, outcome) = self.convert(conversion, &replicas[place], range, deadline).await;
+            if conversion.first_gap.take().is_some_and(|gap| replicas[place].may_have_lost_tombstone(gap)) {
+                range.missed = range.missed.max(1);
+            }
             result.resume_at = match outcome {
                 Ok(()) => continue,
                 Err(Interruption::Failed(error)) => return Err(error),

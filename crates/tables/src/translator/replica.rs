@@ -106,7 +106,7 @@ impl TableReplica {
         range
     }
 
-    /// Returns an offset such that the log has no value that a tombstone before it deletes, or
+    /// Returns an offset such that the disk has no value that a tombstone before it deletes, or
     /// `None` after the backfill.
     pub(super) async fn compacted_below(&self) -> Option<Offset> {
         if self.position.get().backfill_end == Some(Offset::ZERO) {
@@ -121,16 +121,21 @@ impl TableReplica {
         Some(empty_piece.map_or(Offset::ZERO, |piece| piece.compacted_below).max(self.tombstones_removed_below()))
     }
 
-    /// Returns the offset from which the log has all tombstones that the table would apply.
+    /// Returns the offset from which the disk has all tombstones that the table would apply.
     pub(super) fn tombstones_removed_below(&self) -> Offset {
-        let config = self.partition.config();
-        let on_disk = self.partition.replica().log().copy_source().tombstones_removed_below();
-        match (config.cleanup_policy.compact, ailurus_cluster::store::rules::copies(&config)) {
-            (false, _) => Offset::ZERO,
-            (true, false) => on_disk,
-            // The tier does not record the tombstones that it removes.
-            (true, true) => on_disk.max(self.hold.borrow().overdue()),
+        match self.partition.config().cleanup_policy.compact {
+            true => self.partition.replica().log().copy_source().tombstones_removed_below(),
+            false => Offset::ZERO,
         }
+    }
+
+    /// Returns whether the tier may have removed a tombstone at the absent offset `gap` while the
+    /// table needed it. The tier does not record the tombstones that it removes.
+    pub(super) fn may_have_lost_tombstone(&self, gap: Offset) -> bool {
+        let config = self.partition.config();
+        config.cleanup_policy.compact
+            && ailurus_cluster::store::rules::copies(&config)
+            && gap < self.hold.borrow().overdue()
     }
 
     /// Notes that `position` was reached by reading this log, and needs no comparison with it.

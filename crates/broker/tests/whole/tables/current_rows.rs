@@ -281,18 +281,21 @@ fn a_backfill_reports_a_tombstone_that_a_new_leader_has_removed() {
 
 #[test]
 fn a_backfill_reports_a_tombstone_that_is_removed_after_the_hold() {
-    for tier in [&[], TIERED] {
+    const WITHOUT_HOLD: Settings = &[TIERED[0], TIERED[1], ("iceberg.hold.max.ms", "0")];
+    let cases: [(Settings, Settings, _); 4] =
+        [(&[], EAGER, (37, 1)), (TIERED, EAGER, (37, 1)), (WITHOUT_HOLD, EAGER, (37, 1)), (TIERED, &[], (36, 0))];
+    for (tier, compaction, expected) in cases {
         with_lake(async move |broker| {
             broker.create("t", 1, &[COMPACT, tier].concat()).await;
             write_distant_tombstone(&client()).await;
             begin_backfill(&client()).await;
-            alter("t", &[SCHEMA, EAGER, &[("iceberg.hold.max.ms", "5000")]].concat()).await.unwrap();
+            alter("t", &[SCHEMA, compaction, &[("iceberg.hold.max.ms", "5000")]].concat()).await.unwrap();
             set_latency(0);
             keep_compacting(&client()).await;
             rt::sleep(Duration::from_secs(30)).await;
             alter("t", RAW).await.unwrap();
             let status = until_covered().await;
-            assert_eq!((status.rows, status.missed_offsets), (37, 1), "{tier:?}");
+            assert_eq!((status.rows, status.missed_offsets), expected, "{tier:?} {compaction:?}");
         });
     }
 }

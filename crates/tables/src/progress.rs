@@ -5,6 +5,7 @@
 //! snapshots. See docs/formats/tables.md.
 
 use std::collections::BTreeMap;
+use std::mem::take;
 
 use ailurus_iceberg::{TableMetadata, TableSnapshot};
 use ailurus_model::{Format, Offset};
@@ -18,6 +19,8 @@ pub(crate) const PROGRESS_KEY: &str = "ailurus.progress";
 /// The property with the id, the sequence number and the rows of the snapshot of the copy.
 const SNAPSHOT_PROPERTY: &str = "ailurus.progress.snapshot";
 const VERSION: u32 = Format::TableProgress.only_version();
+/// The number of changes of one kind that are told apart. Each snapshot repeats them.
+const REVISIONS_MAX: usize = 4;
 
 /// The part of a topic that a snapshot covers.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -42,12 +45,11 @@ pub(crate) struct TableProgress {
 /// The changes of one kind that may put old records into the other table. They advance no offset.
 /// So both tables record them, and a difference shows that only one table was rolled back.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Deserialize)]
-pub(crate) struct Revisions {
-    /// The time of the latest change, in milliseconds since 1970. Each change raises it.
-    pub time: i64,
-    /// The lowest offset that any change has concerned, by partition.
-    pub from: BTreeMap<i64, i64>,
-}
+pub(crate) struct Revisions(Vec<TimedRevision>);
+
+/// The time of a change in milliseconds since 1970, which each change raises, and the lowest offset
+/// that it has concerned in each partition.
+type TimedRevision = (i64, BTreeMap<i64, i64>);
 
 /// The part of one partition that a snapshot covers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -94,8 +96,8 @@ impl TableProgress {
             "marks": self.marks,
             "missed": self.missed,
             "partitions": partitions,
-            "retranslated": self.retranslated.to_json(),
-            "retried": self.retried.to_json(),
+            "retranslated": self.retranslated.0,
+            "retried": self.retried.0,
             "version": VERSION,
         });
         progress.to_string()
@@ -122,17 +124,39 @@ impl TableProgress {
 }
 
 impl Revisions {
+    /// Returns the time of the latest change, or 0.
+    pub(crate) fn time(&self) -> i64 {
+        self.0.last().map_or(0, |(time, _)| *time)
+    }
+
     /// Records a change of the `records` with these partitions and offsets.
     pub(crate) fn add(&mut self, records: impl IntoIterator<Item = (i64, i64)>, now_ms: i64) {
-        self.time = now_ms.max(self.time.saturating_add(1));
-        for (partition, offset) in records {
-            self.from.entry(partition).and_modify(|from| *from = offset.min(*from)).or_insert(offset);
+        let time = now_ms.max(self.time().saturating_add(1));
+        self.0.push((time, lowest_offsets(records)));
+        if self.0.len() > REVISIONS_MAX {
+            // The two changes that are closest for their age are joined. So the portions of a long
+            // retry stay apart from older retries.
+            let age = |place: usize| time.abs_diff(self.0[place].0) as f64;
+            let closeness = |place: &usize| age(place + 1) / age(*place);
+            let place = (0..REVISIONS_MAX).max_by(|a, b| closeness(a).total_cmp(&closeness(b))).unwrap_or(0);
+            let ((_, older), (_, newer)) = (self.0.remove(place), &mut self.0[place]);
+            *newer = lowest_offsets(older.into_iter().chain(take(newer)));
         }
     }
 
-    fn to_json(&self) -> Value {
-        json!([self.time, self.from])
+    /// Returns the lowest offsets of the changes after the last one that `other` has too.
+    pub(crate) fn since(&self, other: &Revisions) -> BTreeMap<i64, i64> {
+        let own = self.0.iter().rev().take_while(|(time, _)| other.0.iter().all(|(known, _)| known != time));
+        lowest_offsets(own.flat_map(|(_, offsets)| offsets.clone()))
     }
+}
+
+fn lowest_offsets(records: impl IntoIterator<Item = (i64, i64)>) -> BTreeMap<i64, i64> {
+    let mut lowest = BTreeMap::new();
+    for (partition, offset) in records {
+        lowest.entry(partition).and_modify(|it| *it = offset.min(*it)).or_insert(offset);
+    }
+    lowest
 }
 
 impl CoveredOffsets {
@@ -225,7 +249,7 @@ mod tests {
 
     use super::*;
 
-    const FIRST_VERSION: &str = r#"{"handover":"b","handover-after":"a","marks":{"m":"x"},"missed":3,"partitions":[[7,9,2,40,30],[],[0]],"retranslated":[0,{}],"retried":[5,{"0":1}],"version":1}"#;
+    const FIRST_VERSION: &str = r#"{"handover":"b","handover-after":"a","marks":{"m":"x"},"missed":3,"partitions":[[7,9,2,40,30],[],[0]],"retranslated":[],"retried":[[5,{"0":1}]],"version":1}"#;
 
     #[test]
     fn the_first_version_is_read_and_written() {
@@ -242,6 +266,18 @@ mod tests {
         for (good, bad) in [(":1}", ":2}"), ("[7", "[-7"), (",9,", ",65536,")] {
             assert_eq!(TableProgress::parse(&FIRST_VERSION.replace(good, bad)), None);
         }
+    }
+
+    #[test]
+    fn a_long_retry_stays_apart_from_older_ones() {
+        let mut old = Revisions::default();
+        (1..10).for_each(|day| old.add([(0, day), (1, day)], day * 86_400_000));
+        let mut new = old.clone();
+        (100..200).for_each(|portion| new.add([(0, portion)], 864_000_000 + portion * 1000));
+        assert_eq!(new.0.len(), REVISIONS_MAX);
+        assert_eq!(new.since(&old), [(0, 100)].into());
+        assert_eq!(new.since(&Revisions::default()), [(0, 1), (1, 1)].into());
+        assert!(old.since(&new).is_empty());
     }
 
     fn foreign(id: i64, parent: i64, rows: i64) -> TableSnapshot {

@@ -78,7 +78,8 @@ pub(super) async fn complete(main: &TableVersion, rejected: &Table) -> Result<()
         postcard::from_bytes(&store.read(uri).await?)
             .map_err(|error| TableError::Stopped(format!("{uri} is unreadable: {error}")))?;
     if follows_deletion && !has_deleted(&base) {
-        return Ok(());
+        // Another committer may have made the deletion since this one loaded the table.
+        return turn.confirm().await;
     }
     for file in &files {
         if !store.has(&file.path).await? {
@@ -114,13 +115,10 @@ pub(super) async fn realign(main_turn: &TableTurn<'_>, rejected: &Table) -> Resu
     let turn = rejected.begin().await?;
     let (main, base) = (&main_turn.loaded().progress, turn.loaded());
     let own = &base.progress;
-    let mut undone = Vec::from_iter((own.retried.time > main.retried.time).then_some(&own.retried));
-    if own.retranslated != main.retranslated {
-        undone.extend([&own.retranslated, &main.retranslated]);
-    }
+    let has_undone_retry = own.retried.time() > main.retried.time();
     // A retry commits to the main table first.
     let is_in_step = own.retried == main.retried || rows::is_retrying(&base);
-    if is_in_step && undone.is_empty() {
+    if is_in_step && !has_undone_retry && own.retranslated == main.retranslated {
         return Ok(());
     }
     // To a deposed committer, the later commits of its successor look like a rollback.
@@ -132,7 +130,9 @@ pub(super) async fn realign(main_turn: &TableTurn<'_>, rejected: &Table) -> Resu
         retranslated: main.retranslated.clone(),
         ..own.clone()
     };
-    for (partition, from) in undone.into_iter().flat_map(|it| &it.from) {
+    let mut undone = vec![own.retranslated.since(&main.retranslated), main.retranslated.since(&own.retranslated)];
+    undone.extend(has_undone_retry.then(|| own.retried.since(&main.retried)));
+    for (partition, from) in undone.iter().flatten() {
         if let Some(Some(covered)) = progress.partitions.get_mut(*partition as usize) {
             *covered = covered.continued_at(covered.next.min(Offset(*from)));
         }

@@ -16,8 +16,8 @@ use crate::table::{Table, TableChange, TableVersion};
 
 /// The memory of a copy. A file of rejected records was written with an eighth of it at most.
 const COPY_BYTES: u64 = 64 << 20;
-/// The number of records that are searched in the main table at a time. Each takes about 100 bytes.
-const SEARCHED_MAX: usize = 16_384;
+/// The memory of a record while it is searched in the main table.
+const SEARCHED_BYTES: usize = 128;
 
 /// Returns the change that deletes the rows with some partitions and offsets from `base`.
 pub(crate) async fn deletion_of_ranges(
@@ -42,11 +42,13 @@ pub(crate) async fn copy_missing(
     added: &[DataFile],
 ) -> Result<Vec<DataFile>, TableError> {
     let (main, rejected) = (SnapshotFiles::of(main, base), SnapshotFiles::of(rejected, &*rejected.current().await?));
-    let (memory, mut copies) = (main.pool.reserve_in_turn(COPY_BYTES).await, Vec::new());
+    let mut copies = Vec::new();
     for file in added.iter().filter(|file| !file.has_deletes()) {
-        let deletes = added.iter().filter(|it| it.referenced_data_file.as_ref() == Some(&file.path)).collect();
-        let omitted = add_present(&main, &rejected, file, rejected.deleted_by(file, deletes).await?).await?;
+        // The turns of other tables get the memory between two files.
+        let memory = main.pool.reserve_in_turn(COPY_BYTES).await;
         let (metadata, bytes) = (rejected.metadata.clone(), memory.count() as usize);
+        let deletes = added.iter().filter(|it| it.referenced_data_file.as_ref() == Some(&file.path)).collect();
+        let omitted = add_present(&main, &rejected, file, rejected.deleted_by(file, deletes).await?, bytes).await?;
         let writer = main.pool.run(move || ParquetWriter::new(metadata.schema(), metadata.spec(), bytes)).await?;
         let mut scan = rejected.scan(file, &rejected.metadata.schema().fields).await?;
         let read = scan.fold((writer, omitted), |(writer, omitted), position, cells| {
@@ -64,20 +66,21 @@ pub(crate) async fn copy_missing(
 }
 
 /// Adds the rows of a `file` of rejected records to `positions` if the main table has them.
-async fn add_present(
+pub(super) async fn add_present(
     main: &SnapshotFiles,
     rejected: &SnapshotFiles,
     file: &DataFile,
     mut positions: RowPositions,
+    bytes_max: usize,
 ) -> Result<RowPositions, TableError> {
     let mut scan = rejected.scan(file, &identity_fields(rejected.metadata.schema())?[..2]).await?;
     while !scan.is_done() {
-        let read = scan.fold((BTreeSet::new(), Vec::new()), |(ids, rows), position, cells| {
+        let read = scan.fold((BTreeSet::new(), Vec::new(), bytes_max), |(ids, rows, bytes_max), position, cells| {
             ids.extend(id_of(cells));
             rows.extend(id_of(cells).map(|id| (id, position)));
-            Ok(rows.len() < SEARCHED_MAX)
+            Ok(rows.len() * SEARCHED_BYTES < *bytes_max)
         });
-        let (ids, rows) = read.await?;
+        let (ids, rows, _) = read.await?;
         let present = find_live(main, &Arc::new(RowSelection::Records(ids))).await?;
         let add = move || {
             rows.iter().filter(|(id, _)| present.contains(id)).for_each(|(_, position)| positions.insert(*position));

@@ -99,7 +99,7 @@ pub(super) async fn run(main: &Table, rejected: &Table, schemas: &mut RecordSche
 async fn begin(main: &Table, rejected: &Table) -> Result<SnapshotFiles, TableError> {
     let (main_turn, files) = begin_aligned(main, rejected).await?;
     let (moves, turn) = (main_turn.loaded().progress.retried.clone(), rejected.begin().await?);
-    if turn.loaded().progress.retried.time < moves.time {
+    if turn.loaded().progress.retried.time() < moves.time() {
         commit_moves(turn, TableChange::default(), moves).await?;
     }
     Ok(files)

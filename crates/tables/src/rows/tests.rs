@@ -17,6 +17,7 @@ use bytes::Bytes;
 use super::current::replace_rows;
 use super::files::{LiveDataFile, SnapshotFiles};
 use super::merge::{MergeRound, rewrite};
+use super::repair::add_present;
 use super::retry::{RetriedRows, plan_move};
 use super::selection::{id_of, identity_fields};
 use crate::convert::writer::RowWriter;
@@ -370,6 +371,19 @@ fn a_retry_adds_no_record_twice_and_none_that_was_replaced_during_its_conversion
                 plan_move(&tables, RetriedRows { tried: ids(), converted: ids(), files }, true).await.unwrap();
             commit(&mut tables[0], change).await;
             assert_eq!(offsets(&tables[0]).await, [2, 4]);
+        }
+    });
+}
+
+#[test]
+fn a_replay_finds_the_rows_of_the_main_table_with_any_memory() {
+    run(async || {
+        let mut tables = tables("");
+        upsert(&mut tables, &records(0, "a=1 b=? c=1 d=? e=1")).await;
+        let [_, replayed] = translate(&tables, &records(0, "a=? b=? c=? d=? e=?")).await;
+        for bytes in [0, 256, MEMORY_BYTES] {
+            let found = add_present(&tables[0], &tables[1], &replayed[0], Default::default(), bytes).await.unwrap();
+            assert_eq!(Vec::from_iter((0..5).filter(|position| found.contains(*position))), [0, 2, 4]);
         }
     });
 }

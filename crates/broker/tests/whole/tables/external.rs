@@ -181,6 +181,23 @@ fn a_retry_that_one_table_has_lost_is_repeated_or_counted() {
 }
 
 #[test]
+fn the_rollback_of_a_retry_needs_no_record_of_an_older_one() {
+    with_catalog(async || {
+        write(&[2, 1, 3]).await;
+        register_schema(2).await;
+        client().alter_table(&action("retry")).await.unwrap();
+        check(&[0, 1], &[2], 0).await;
+        let roll_back = save(MAIN);
+        register_schema(3).await;
+        client().alter_table(&action("retry")).await.unwrap();
+        check(&[0, 1, 2], &[], 0).await;
+        delete_before(2).await;
+        roll_back();
+        check(&[0, 1, 2], &[], 0).await;
+    });
+}
+
+#[test]
 fn rejected_records_that_the_topic_has_lost_stay_or_are_counted() {
     for namespace in [MAIN, REJECTED] {
         with_catalog(async move || {

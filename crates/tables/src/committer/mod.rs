@@ -106,8 +106,8 @@ impl CommitterTask {
         }
         let wanted = committer.wanted_columns.borrow().clone();
         self.add_columns(wanted.clone()).await;
-        main.begin().await?.repartition().await?;
         self.append().await?;
+        main.begin().await?.repartition().await?;
         let turn = main.begin().await?;
         let versions = self.rebase(&turn).await?;
         self.publish_shapes(&versions).await?;

@@ -138,14 +138,29 @@ fn describe_catalog(service: &TableService, request: &dyn ServiceRequest) -> Des
 }
 
 /// Returns the URL of this broker's listener for readers. A listener on all addresses gets the host
-/// that the broker advertises to Kafka clients.
+/// that the broker advertises to Kafka clients. Any other keeps the name that a certificate
+/// may have.
 fn listener_url(service: &TableService) -> Option<String> {
     let (cluster, address) = (&service.cluster, service.listener.get()?);
     let host = match address.ip().is_unspecified() {
         true => cluster.state().broker(cluster.node())?.endpoints.first()?.host.clone(),
-        false => address.ip().to_string(),
+        false => host_of(cluster.settings().iceberg_listener.as_ref()?)?.to_owned(),
     };
     let host = if host.contains(':') { format!("[{host}]") } else { host };
     let scheme = if cluster.settings().iceberg_tls_enable { "https" } else { "http" };
     Some(format!("{scheme}://{host}:{}", address.port()))
+}
+
+fn host_of(listener: &str) -> Option<&str> {
+    Some(listener.rsplit_once(':')?.0.trim_matches(['[', ']']))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_host_of_a_listener_is_taken_as_written() {
+        assert_eq!(["localhost:0", "[::1]:8181"].map(host_of), [Some("localhost"), Some("::1")]);
+    }
 }

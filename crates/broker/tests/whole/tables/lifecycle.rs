@@ -83,7 +83,7 @@ fn a_partitioning_by_a_missing_column_is_reported_and_stops_nothing() {
         registry::register(&client(), "t-value", &registry::record("a")).await;
         broker.create("t", 1, &[SCHEMA, &[("iceberg.partition.by", "typo")]].concat()).await;
         produce_pair(broker).await;
-        until_error("following", "no such column").await;
+        assert!(until_covered().await.error.unwrap().contains("no such column"));
         check_pairs(broker, 0..2).await;
     });
 }

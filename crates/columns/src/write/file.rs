@@ -85,6 +85,8 @@ impl OpenDataFile {
                 absent.insert(Box::new(encoder))
             }
         };
+        // Most rows shrink to less than half, so the output is not copied as it grows.
+        encoder.inner_mut().reserve(self.buffered_bytes / 2);
         let mut group = encoder.next_row_group()?;
         for (index, blocks) in self.leaves.iter_mut().enumerate() {
             let mut column = group.next_column()?.expect("the file has a column for each leaf");

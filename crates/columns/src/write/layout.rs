@@ -13,8 +13,9 @@ use super::message::message_type;
 use crate::checksums::WRITER_MARK;
 use crate::error::{ColumnsError, ColumnsResult};
 
-/// The size of a page before compression. A reader holds one page of each leaf.
-const PAGE_BYTES: usize = 256 << 10;
+/// The size of a page before compression. A reader holds one page of each leaf. With its last
+/// block, a page stays below 256 KiB, up to which zstd also searches for shorter matches.
+const PAGE_BYTES: usize = 208 << 10;
 
 /// The size at which a leaf gives up its dictionary. Hashing is wasted on unique values.
 const DICTIONARY_BYTES: usize = 64 << 10;

@@ -4,6 +4,8 @@
 //! engines disagree on the order: Iceberg's Java library compares UUIDs as signed numbers, and SQL
 //! takes NaN as the greatest number although bounds leave it out.
 
+use std::cmp::{Ordering, max_by, min_by};
+
 use ailurus_iceberg::{ColumnMetrics, Datum, PrimitiveType};
 
 use super::buffer::{LeafBuffer, split_values};
@@ -43,17 +45,24 @@ impl LeafMetrics {
             PrimitiveType::Fixed(length) if length as usize > BINARY_BOUND_BYTES => {}
             PrimitiveType::String | PrimitiveType::Binary | PrimitiveType::Fixed(_) => {
                 // The first bytes decide most comparisons without a call of `memcmp`.
-                let keys = || values().map(|value| (value.first().copied(), value));
-                keys().min().into_iter().chain(keys().max()).for_each(|(_, value)| self.observe(value));
+                let keys = values().map(|value| (value.first().copied(), value));
+                extremes(keys, Ord::cmp).for_each(|(_, value)| self.observe(value));
             }
             PrimitiveType::Int | PrimitiveType::Date => {
-                let numbers = || buffer.values.as_chunks().0.iter().copied().map(i32::from_le_bytes);
-                numbers().min().into_iter().chain(numbers().max()).for_each(|it| self.observe(&it.to_le_bytes()));
+                let numbers = buffer.values.as_chunks().0.iter().copied().map(i32::from_le_bytes);
+                extremes(numbers, Ord::cmp).for_each(|it| self.observe(&it.to_le_bytes()));
             }
             PrimitiveType::Long | PrimitiveType::Time | PrimitiveType::Timestamp | PrimitiveType::Timestamptz => {
-                let numbers = || buffer.values.as_chunks().0.iter().copied().map(i64::from_le_bytes);
-                numbers().min().into_iter().chain(numbers().max()).for_each(|it| self.observe(&it.to_le_bytes()));
+                let numbers = buffer.values.as_chunks().0.iter().copied().map(i64::from_le_bytes);
+                extremes(numbers, Ord::cmp).for_each(|it| self.observe(&it.to_le_bytes()));
             }
+            PrimitiveType::Double => {
+                let numbers = buffer.values.as_chunks().0.iter().copied().map(f64::from_le_bytes);
+                self.nans += numbers.clone().filter(|it| it.is_nan()).count() as u64;
+                extremes(numbers.filter(|it| !it.is_nan()), f64::total_cmp)
+                    .for_each(|it| self.observe(&it.to_le_bytes()));
+            }
+            PrimitiveType::Boolean => extremes(buffer.values.iter(), Ord::cmp).for_each(|it| self.observe(&[*it])),
             _ => values().for_each(|value| self.observe(value)),
         }
     }
@@ -62,7 +71,6 @@ impl LeafMetrics {
         let value = Datum::from_bytes(self.leaf.kind, value).expect("a buffered value has the type of its leaf");
         match (&value, &mut self.extremes) {
             (Datum::Float(number), _) if number.is_nan() => self.nans += 1,
-            (Datum::Double(number), _) if number.is_nan() => self.nans += 1,
             (_, None) => self.extremes = Some((prefix(&value, 1), prefix(&value, 1))),
             (_, Some((least, _))) if value < *least => *least = prefix(&value, 1),
             (_, Some((_, greatest))) if value > *greatest => *greatest = prefix(&value, 1),
@@ -85,6 +93,13 @@ impl LeafMetrics {
             upper_bound,
         }
     }
+}
+
+/// Returns the least and the greatest of `values`, if there are any.
+fn extremes<T: Copy>(values: impl Iterator<Item = T>, order: impl Fn(&T, &T) -> Ordering) -> impl Iterator<Item = T> {
+    let widen =
+        |[least, greatest]: [T; 2], [value, _]: [T; 2]| [min_by(least, value, &order), max_by(greatest, value, &order)];
+    values.map(|value| [value; 2]).reduce(widen).into_iter().flatten()
 }
 
 /// Truncates a value to the length of a bound plus `extra` characters or bytes.

@@ -77,14 +77,15 @@ impl<'a> RowBuilder<'a> {
         self.claim(slot)?;
         let field = &self.layout[slot];
         self.require(field.children.is_empty(), slot, "does not take a single value")?;
-        self.bytes += match value {
+        let variable_bytes = match value {
             Scalar::String(text) => text.len(),
             Scalar::Bytes(bytes) => bytes.len(),
             _ => 0,
         };
-        self.push_levels(slot, field.definition)?;
-        let kind = self.layout.leaves[field.leaves.start].kind;
-        if !self.draft.leaves[field.leaves.start].push_value(kind, value) {
+        self.grow(slot, ENTRY_BYTES + variable_bytes)?;
+        let (kind, leaf) = (self.layout.leaves[field.leaves.start].kind, &mut self.draft.leaves[field.leaves.start]);
+        leaf.levels.push((field.definition, self.open.repetition));
+        if !leaf.push_value(kind, value) {
             return Err(self.refusal(slot, &format!("has the type {kind}, which cannot hold the value")));
         }
         Ok(())
@@ -192,15 +193,18 @@ impl<'a> RowBuilder<'a> {
     }
 
     /// Adds an entry to each leaf of a field.
-    #[inline]
     fn push_levels(&mut self, slot: FieldSlot, definition: i16) -> ColumnsResult<()> {
         let leaves = self.layout[slot].leaves.clone();
-        self.bytes += leaves.len() * ENTRY_BYTES;
-        self.require(self.bytes <= ROW_BYTES_MAX, slot, "makes the row larger than 64 MiB")?;
+        self.grow(slot, leaves.len() * ENTRY_BYTES)?;
         for leaf in &mut self.draft.leaves[leaves] {
             leaf.levels.push((definition, self.open.repetition));
         }
         Ok(())
+    }
+
+    fn grow(&mut self, slot: FieldSlot, bytes: usize) -> ColumnsResult<()> {
+        self.bytes += bytes;
+        self.require(self.bytes <= ROW_BYTES_MAX, slot, "makes the row larger than 64 MiB")
     }
 
     fn require(&self, condition: bool, slot: FieldSlot, complaint: &str) -> ColumnsResult<()> {

@@ -79,6 +79,8 @@ const RECONNECT_TIME: Duration = Duration::from_secs(2);
 const CATCH_UP_TIME_MAX: Duration = Duration::from_millis(500);
 /// Time for which a shard may rely on its state after it has caught up with the controller.
 const STATE_LEASE: Duration = Duration::from_millis(500);
+/// Time within which the shards of a busy broker learn that it has lost its controller.
+const CONTROLLER_NEWS_MAX: Duration = Duration::from_secs(5);
 
 /// Maximum number of orders in one command, so that its delta stays small.
 const ORDERS_MAX: usize = 1000;
@@ -491,10 +493,26 @@ impl ClusterShard {
     /// Returns whether so many brokers are unreachable that they may carry on without this one.
     /// This broker cannot tell whether they do, or have failed.
     pub fn is_cut_off(&self) -> bool {
+        self.misses_majority() && self.controller_id().is_none()
+    }
+
+    /// Like [`ClusterShard::is_cut_off`], but also true while the loss of the brokers is so recent
+    /// that the loss of the controller may not have been noticed.
+    pub fn may_be_cut_off(&self) -> bool {
+        if !self.misses_majority() {
+            return false;
+        }
+        // A controller resigns within two election timeouts, and the shards learn of that later.
+        let doubt = 2 * Duration::from_millis(self.settings().raft_election_timeout_ms as u64) + CONTROLLER_NEWS_MAX;
+        let is_recent = |broker: &NodeId| !self.view.has_been(*broker, Presence::Unreachable, doubt);
+        self.controller_id().is_none() || self.view.unreachable().iter().any(is_recent)
+    }
+
+    /// Returns whether the unreachable brokers may have the majority of a log.
+    fn misses_majority(&self) -> bool {
         let (unreachable, all) = (self.view.unreachable().len(), self.state().nodes().len());
-        // Half of the brokers may have the majority of a log, unless they are a single broker.
-        let may_have_majority = 2 * unreachable > all || (2 * unreachable == all && unreachable > 1);
-        may_have_majority && self.controller_id().is_none()
+        // Half of the brokers may have it, unless they are a single broker.
+        2 * unreachable > all || (2 * unreachable == all && unreachable > 1)
     }
 
     /// Returns the state of the controller's log.

@@ -61,7 +61,9 @@ pub(crate) async fn metadata(request: &mut RequestContext, body: MetadataRequest
     if cluster.is_cut_off() {
         // The client may well reach the other brokers, and only they can have a controller.
         controller_id = nodes.iter().find(|node| !brokers.is_alive(node.broker)).map_or(controller_id, |node| node.id);
-    } else {
+    } else if !cluster.may_be_cut_off() {
+        // Clients replace their list of brokers. One that misses the majority once may stay with
+        // this broker for minutes.
         nodes.retain(|node| brokers.is_alive(node.broker));
     }
     let mut response = MetadataResponse {

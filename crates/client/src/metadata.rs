@@ -163,7 +163,8 @@ impl Cache {
 
     /// Returns the node id and the leader epoch of a partition's leader, if one is known.
     pub(crate) fn leader(&self, topic: &str, partition: i32) -> Option<(i32, i32)> {
-        let known = self.topics.get(topic)?.partitions.iter().find(|known| known.partition == partition)?;
+        let partitions = &self.topics.get(topic)?.partitions;
+        let known = &partitions[partitions.binary_search_by_key(&partition, |known| known.partition).ok()?];
         (known.leader >= 0).then_some((known.leader, known.leader_epoch))
     }
 }

@@ -1,7 +1,7 @@
 //! The mirrors on one shard: keeps a copy running for each mirrored partition that the shard leads,
 //! seals promoted ones, and answers the calls of other shards and brokers.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::ready;
 use std::rc::Rc;
@@ -24,6 +24,7 @@ use crate::copy::{Copiers, LedPartition, SAMPLE_INTERVAL};
 use crate::messages::{self, CopyFault, CopyStatus, FaultKind, GroupOffsets, MirrorAnswer, MirrorCall, SourceCommits};
 use crate::source::SourceCluster;
 use crate::source::supplies::SourceSupplies;
+use crate::verify::SourceSighting;
 
 /// The number of parts that a shard verifies at a time, unless their batches may be large.
 pub(crate) const VERIFIED_PARTS_MAX: u64 = 2;
@@ -42,6 +43,8 @@ pub(crate) struct MirrorService {
     pub(crate) copiers: RefCell<Copiers>,
     /// Held while a part of a partition is verified, which takes a few megabytes.
     pub(crate) verify_turn: Rc<Semaphore>,
+    /// The topic of a source that a verification has last looked up.
+    pub(crate) source_sighting: Cell<Option<SourceSighting>>,
     /// Held while a large batch is received, stored or compared; see [`crate::copy::admission`].
     pub(crate) large_permit: Rc<Semaphore>,
     /// Notified while a copy awaits its comparison with the source.
@@ -65,6 +68,7 @@ impl MirrorService {
             supplies: SourceSupplies::new(effects),
             copiers,
             verify_turn,
+            source_sighting: Cell::new(None),
             large_permit,
             check_due: Notify::new(),
             copied_offsets,

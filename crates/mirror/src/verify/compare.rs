@@ -71,6 +71,11 @@ impl Comparison {
         }
     }
 
+    /// Returns whether there is neither a difference nor a key that may turn out to be one.
+    pub(super) fn finds_nothing(&self) -> bool {
+        self.response.differences.is_empty() && self.keys.is_empty()
+    }
+
     /// Records a difference.
     pub(super) fn differs(&mut self, text: String) {
         if self.response.differences.len() < DIFFERENCES_MAX {

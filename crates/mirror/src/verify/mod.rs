@@ -1,10 +1,11 @@
 //! Verifies a part of a mirrored partition: its leader reads both sides, and `compare` compares
-//! them. The client asks for one part after the other, so the broker keeps no state.
+//! them. The client asks for one part after the other, so the broker keeps no state for it.
 //!
 //! The log records a difference that is found twice, so that the status shows it and `recopy`
 //! repairs it.
 
 mod compare;
+mod sighting;
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -28,6 +29,7 @@ use crate::service::{MirrorService, VERIFIED_PARTS_MAX};
 use crate::source::{self, SourceCluster, SourceTopicTraits};
 pub(crate) use compare::Comparison;
 use compare::{SideBatch, with_outcomes};
+pub(crate) use sighting::SourceSighting;
 
 /// The bytes that one read requests of each side.
 const READ_BYTES: usize = 512 << 10;
@@ -105,16 +107,24 @@ pub(crate) async fn part(
     let found = service.cluster.state().topic_by_id(id.topic).and_then(|it| Some((it.name.to_string(), it.mirror?)));
     let (topic, link) = found.ok_or((ErrorCode::InvalidRequest, "the topic is not mirrored".to_owned()))?;
     let source = service.source(link.mirror).await.map_err(refusal)?;
-    let count = source_partitions(&source, &topic, link).await?;
-    if id.partition.0 as usize >= count {
-        // A partition may be added here after the promotion.
-        let added = link.is_promoted.then(|| Comparison::new(false, true, false));
-        return added.ok_or_else(|| deleted("the source has no such partition", link));
+    let is_vouched = service.source_sighting.get().is_some_and(|seen| seen.vouches_for(id, link));
+    if !is_vouched && let Some(added) = look_up(service, &source, id, &topic, link).await? {
+        return Ok(added);
     }
-    let SourceTopicTraits { is_compacted, may_be_tiered } = source.traits(&topic).await.map_err(refusal)?;
-    let is_compacted = is_compacted || partition.config().cleanup_policy.compact;
-    let sides = Sides { service, source, partition, topic, link, is_compacted, may_be_tiered };
-    let comparison = sides.compare(from, wants_keys).await?;
+    let compare = async {
+        let SourceTopicTraits { is_compacted, may_be_tiered } = source.traits(&topic).await.map_err(refusal)?;
+        let is_compacted = is_compacted || partition.config().cleanup_policy.compact;
+        let (source, topic) = (source.clone(), topic.clone());
+        let sides = Sides { service, source, partition, topic, link, is_compacted, may_be_tiered };
+        sides.compare(from, wants_keys).await.map(|comparison| (sides, comparison))
+    };
+    let compared = compare.await;
+    // A difference or an error may mean that the source has deleted the topic since it was seen.
+    let is_doubtful = is_vouched && !compared.as_ref().is_ok_and(|(_, comparison)| comparison.finds_nothing());
+    if is_doubtful && let Some(added) = look_up(service, &source, id, &topic, link).await? {
+        return Ok(added);
+    }
+    let (sides, comparison) = compared?;
     // Either side may have deleted records during the first comparison.
     if let Some((offset, copy)) = comparison.mismatch.zip(sides.copy())
         && sides.compare(offset, false).await?.mismatch == Some(offset)
@@ -122,6 +132,24 @@ pub(crate) async fn part(
         copy.writer.conclude(CopyExactness::OtherRecords(offset)).map_err(|_| not_leader())?;
     }
     Ok(comparison)
+}
+
+/// Checks that the source has the partition. Returns an empty comparison for one that was added
+/// here after the promotion.
+async fn look_up(
+    service: &MirrorService,
+    source: &SourceCluster,
+    id: TopicIdPartition,
+    topic: &str,
+    link: MirrorLink,
+) -> Result<Option<Comparison>, VerifyRefusal> {
+    let count = source_partitions(source, topic, link).await;
+    service.source_sighting.set(count.as_ref().ok().map(|count| SourceSighting::new(id.topic, link, *count)));
+    match (id.partition.0 as usize) < count? {
+        true => Ok(None),
+        false if link.is_promoted => Ok(Some(Comparison::new(false, true, false))),
+        false => Err(deleted("the source has no such partition", link)),
+    }
 }
 
 /// Returns the number of partitions that the source has of a mirrored topic.

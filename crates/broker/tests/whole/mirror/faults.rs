@@ -164,6 +164,29 @@ fn a_source_that_has_lost_records_stops_the_partition_until_a_recopy() {
 }
 
 #[test]
+fn verify_reads_the_metadata_of_a_wide_topic_rarely_and_again_before_it_reports_a_difference() {
+    on_stage(async move |stage| {
+        let (old, new) = (ScriptedSource::start(&[0; 200]).await, MirrorSide::start(&stage, "new", 1, &[]).await);
+        (0..200).for_each(|index| old.push(index, batch_at(0, &["a"])));
+        new.alter(ScriptedSource::creation()).await;
+        for index in 0..200 {
+            new.until_range("t", index, 0..1).await;
+        }
+        let before = old.metadata_count.get();
+        for index in 0..200 {
+            assert_eq!(new.differences("t", index).await, [""; 0]);
+        }
+        let count = old.metadata_count.get() - before;
+        assert!(count < 50, "{count} requests for the metadata of all partitions");
+
+        assert_eq!(new.differences("t", 0).await, [""; 0]);
+        old.edit(0, |batches| batches[0] = batch_at(0, &["of another topic"]));
+        old.hides_topic.set(true);
+        assert_refused(new.client.verify_mirror("t", 0).await, ErrorCode::InvalidRequest, "deleted");
+    });
+}
+
+#[test]
 fn verify_finds_a_changed_and_a_missing_batch_and_a_recopy_repairs_them() {
     with_scripted_source(1, async |old, new| {
         old.edit(0, |log| log[1] = batch_at(1, &["B"]));

@@ -54,6 +54,8 @@ pub(super) struct ScriptedSource {
     pub(super) hides_topic: Rc<Cell<bool>>,
     /// The number of last partitions that the metadata lacks.
     pub(super) hidden_partitions: Rc<Cell<usize>>,
+    /// The number of answers to Metadata so far.
+    pub(super) metadata_count: Rc<Cell<usize>>,
     /// The highest version of Fetch that new connections learn.
     pub(super) fetch_version: Rc<Cell<i16>>,
     /// The number of brokers, which lead the partitions in turn. They share one address.
@@ -90,6 +92,7 @@ impl ScriptedSource {
             is_throttled,
             hides_topic,
             hidden_partitions,
+            metadata_count: Rc::default(),
             fetch_version: Rc::new(Cell::new(12)),
             brokers: Rc::new(Cell::new(1)),
             large_delay,
@@ -185,6 +188,7 @@ impl ScriptedSource {
     }
 
     fn metadata(&self) -> MetadataResponse {
+        self.metadata_count.update(|count| count + 1);
         let leader = |index: i32| 1 + index % self.brokers.get();
         let broker = |node_id| MetadataResponseBroker { node_id, host: CLIENT.into(), port: PORT.into(), rack: None };
         let partition = |partition_index| MetadataResponsePartition {

@@ -35,6 +35,10 @@ pub struct GroupCoordinatorConfig {
     /// `group.consumer.max.subscribed.topics`, summed over the different subscriptions of a group.
     /// The time and the temporary memory for an assignment are proportional to it.
     pub subscribed_topics_max: usize,
+    /// A consumer group with up to this many members gets a new assignment with each change.
+    pub prompt_members_max: usize,
+    /// A larger one pauses after each assignment, for this many microseconds for each member.
+    pub member_pause_us: u64,
     /// `group.consumer.assignors`. There is at least one, and the first one is the default.
     pub assignors: Vec<Assignor>,
     /// `group.consumer.migration.policy`.
@@ -83,6 +87,8 @@ impl Default for GroupCoordinatorConfig {
             regex_bytes_max: 256 << 10,
             write_bytes_max: 32 << 20,
             subscribed_topics_max: 2_000_000,
+            prompt_members_max: 128,
+            member_pause_us: 100,
             assignors: vec![Assignor::Uniform, Assignor::Range],
             migration_policy: MigrationPolicy::Bidirectional,
             group_bytes_max: 256 << 20,

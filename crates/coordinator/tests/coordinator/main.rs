@@ -2,6 +2,7 @@
 
 mod broker;
 mod format;
+mod large_groups;
 mod random;
 mod rubbish;
 mod scripts;

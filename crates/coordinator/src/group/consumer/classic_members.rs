@@ -149,7 +149,7 @@ impl ConsumerGroup {
         let id = self.check_classic(&request.member_id, request.instance_id.as_deref(), request.generation)?;
         self.start_session(cx, &id);
         let must_join = self.decide(cx, |group, cx| {
-            group.update_target(cx);
+            group.update_target_soon(cx, false);
             group.can_proceed(group.member(&id))
         });
         if !must_join {

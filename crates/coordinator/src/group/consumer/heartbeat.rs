@@ -232,6 +232,8 @@ impl ConsumerGroup {
             None => Some(RebalanceReason::Joined),
             Some(before) => (before.subscription != profile.subscription).then_some(RebalanceReason::Resubscribed),
         };
+        // Only an assignment shows whether a further subscription exceeds a limit.
+        let adds_subscription = why.is_some() && !self.stored.has_subscription(&profile.subscription);
         if before != Some(&profile) {
             self.write(ConsumerRecord::Profile(id.clone(), Some(profile)));
         }
@@ -239,7 +241,11 @@ impl ConsumerGroup {
             self.event(cx, EventKind::Rebalance(self.cause(why, id, 1)));
         }
         let profile_fits = self.has_space(0);
-        if profile_fits && (self.update_target(cx) || why.is_none()) {
+        let mut update = || match adds_subscription {
+            true => self.update_target(cx),
+            false => self.update_target_soon(cx, why.is_some()),
+        };
+        if profile_fits && (update() || why.is_none()) {
             return Ok(());
         }
         Err(GroupRefusal::new(

@@ -6,9 +6,9 @@
 //!  ───────────▶ group epoch ───────────▶ target assignment ──────────▶ its current assignment
 //! ```
 //!
-//! Everything except deadlines and the progress of searches is stored. A decision has several
-//! steps, each of which needs the results of the previous ones. So it applies each record as it
-//! writes it, and undoes all of them when it ends. Only replay changes the stored state
+//! Everything except deadlines, the pace and the progress of searches is stored. A decision has
+//! several steps, each of which needs the results of the previous ones. So it applies each record
+//! as it writes it, and undoes all of them when it ends. Only replay changes the stored state
 //! permanently.
 //!
 //! Invariants:
@@ -18,14 +18,15 @@
 //! - The group recovers from any prefix of a decision's records, because a new epoch starts
 //!   whenever the fingerprint of the state differs from the stored one.
 //!
-//! Reading order: `stored`; `heartbeat`; `target` with `demand` and `matching`; `reconcile`;
-//! `presence`; `replay`; `queries`; `classic_members` and `migration`.
+//! Reading order: `stored`; `heartbeat`; `target` with `demand`, `matching` and `pace`;
+//! `reconcile`; `presence`; `replay`; `queries`; `classic_members` and `migration`.
 
 mod classic_members;
 mod demand;
 mod heartbeat;
 mod matching;
 mod migration;
+mod pace;
 mod presence;
 mod queries;
 mod reconcile;
@@ -39,6 +40,7 @@ use ailurus_model::Revision;
 use ailurus_stm::Tick;
 
 use crate::group::consumer::matching::Matcher;
+use crate::group::consumer::pace::Pace;
 use crate::group::consumer::stored::{ConsumerGroupMember, Stored};
 use crate::group::deadlines::Deadlines;
 use crate::group::effects::Cx;
@@ -57,6 +59,7 @@ pub(crate) struct ConsumerGroup {
     stored: Stored,
     deadlines: Deadlines,
     matcher: Matcher,
+    pace: Pace,
     /// The revision of the catalog for which the target assignment is known to be up to date.
     /// While it is current, a heartbeat need not examine the other members.
     up_to_date: Option<Revision>,
@@ -81,13 +84,14 @@ impl ConsumerGroup {
             stored: Stored::default(),
             deadlines: Deadlines::default(),
             matcher: Matcher::default(),
+            pace: Pace::default(),
             up_to_date: None,
             draft: DecisionDraft::default(),
         }
     }
 
     pub(crate) fn state(&self) -> GroupState {
-        self.stored.state()
+        if self.assignment_due().is_some() { GroupState::Assigning } else { self.stored.state() }
     }
 
     pub(crate) fn members_count(&self) -> usize {
@@ -106,7 +110,17 @@ impl ConsumerGroup {
 
     /// Returns the earliest of all deadlines of the group.
     pub(crate) fn next_deadline(&self) -> Option<Tick> {
-        self.deadlines.next().into_iter().chain(self.matcher.due()).min()
+        self.deadlines.next().into_iter().chain(self.update_due()).min()
+    }
+
+    /// Returns when the target assignment must be updated without a request.
+    fn update_due(&self) -> Option<Tick> {
+        self.matcher.due().into_iter().chain(self.assignment_due()).min()
+    }
+
+    /// Returns the end of the pause for which changes of the members wait.
+    fn assignment_due(&self) -> Option<Tick> {
+        self.pace.due().filter(|_| self.members_count() > 0)
     }
 
     /// Runs a decision, and passes on the records that it has written unless it fails.

@@ -42,7 +42,7 @@ impl ConsumerGroup {
         }
         if let Some(why) = first_why {
             self.decide(cx, |group, cx| group.remove_members(cx, &Vec::from_iter(late), why));
-        } else if self.matcher.due().is_some_and(|due| due <= now) {
+        } else if self.update_due().is_some_and(|due| due <= now) {
             self.decide(cx, Self::update_target);
         }
     }
@@ -54,7 +54,7 @@ impl ConsumerGroup {
         ids.iter().for_each(|id| self.remove_member(id));
         self.event(cx, EventKind::Rebalance(cause));
         if !self.downgrade(cx, first) {
-            self.update_target(cx);
+            self.update_target_soon(cx, true);
         }
     }
 

@@ -142,6 +142,11 @@ impl Stored {
         self.subscriptions.keys().map(Rc::as_ref)
     }
 
+    /// Returns true if a member has this subscription.
+    pub(super) fn has_subscription(&self, subscription: &ConsumerSubscription) -> bool {
+        self.subscriptions.contains_key(subscription)
+    }
+
     pub(super) fn matches(&self) -> &BTreeMap<String, Matches> {
         &self.matches
     }

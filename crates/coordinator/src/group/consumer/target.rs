@@ -4,26 +4,44 @@ use ailurus_rt::Limit;
 
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::GroupDemand;
+use crate::group::consumer::pace::Pace;
 use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
 use crate::group::format::consumer::{ConsumerRecord, GroupEpoch, TargetEpoch};
 
 impl ConsumerGroup {
+    /// Like [`Self::update_target`], but a large group first completes its pause.
+    pub(super) fn update_target_soon(&mut self, cx: &mut Cx<'_>, have_members_changed: bool) -> bool {
+        if !self.pace.is_paused(cx.now.tick, self.members_count(), cx.config) {
+            return self.update_target(cx);
+        }
+        if have_members_changed {
+            self.pace.fall_behind();
+        }
+        true
+    }
+
     /// Starts a new epoch with a new target assignment if the demand has changed. Returns false if
     /// memory is too short for that. The previous assignment then stays until a later call.
     pub(super) fn update_target(&mut self, cx: &mut Cx<'_>) -> bool {
         let revision = cx.catalog.revision();
         let is_unchanged = |group: &Self| group.draft.records.is_empty() && group.matcher.due().is_none();
-        if is_unchanged(self) && self.up_to_date == Some(revision) {
+        let is_behind = self.pace.due().is_some();
+        if is_unchanged(self) && !is_behind && self.up_to_date == Some(revision) {
             return true;
         }
-        let has_other_cause = !self.draft.records.is_empty();
+        let has_other_cause = is_behind || !self.draft.records.is_empty();
         let (epoch, matches_fit) = (self.stored.epoch().epoch, self.match_topics(cx));
         let fits = self.assign(cx) && matches_fit;
         if !has_other_cause && self.stored.epoch().epoch != epoch {
             self.event(cx, EventKind::TopicsChanged);
         }
+        // Without a pause, a group that exceeds a limit keeps refusing further members.
+        self.pace = match fits {
+            true => Pace::after_assignment(cx.now.tick, self.members_count(), cx.config),
+            false => Pace::default(),
+        };
         self.up_to_date = (fits && is_unchanged(self)).then_some(revision);
         fits
     }

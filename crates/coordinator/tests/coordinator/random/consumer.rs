@@ -144,6 +144,8 @@ impl Client {
 }
 
 struct World {
+    /// Whether even a group of two members pauses after its assignments.
+    is_paced: bool,
     catalog: Rc<MemoryCatalog>,
     stm: GroupStm,
     log: Vec<(Bytes, Option<Bytes>)>,
@@ -156,13 +158,13 @@ struct World {
 }
 
 impl World {
-    fn new() -> Self {
+    fn new(is_paced: bool) -> Self {
         let catalog = Rc::new(MemoryCatalog::default());
         catalog.set("a", TopicId(1), 4);
         catalog.set("b", TopicId(2), 3);
         let clients = (0..CLIENTS).map(|_| Client::default()).collect();
-        let (stm, log, parked) = (empty_stm(&catalog), Vec::new(), BTreeMap::new());
-        World { catalog, stm, log, tick: 0, serial: 2, parked, clients, fail_next: None }
+        let (stm, log, parked) = (empty_stm(&catalog, is_paced), Vec::new(), BTreeMap::new());
+        World { is_paced, catalog, stm, log, tick: 0, serial: 2, parked, clients, fail_next: None }
     }
 
     fn now(&self) -> Now {
@@ -385,7 +387,7 @@ impl World {
     }
 
     fn load(&self, log: &[(Bytes, Option<Bytes>)]) -> GroupStm {
-        let mut stm = empty_stm(&self.catalog);
+        let mut stm = empty_stm(&self.catalog, self.is_paced);
         for (key, value) in log {
             stm.load(self.now(), &GroupRecord::decode(key, value.as_deref()).unwrap().unwrap());
         }
@@ -417,7 +419,11 @@ impl World {
     }
 
     fn check_log(&self) {
-        let live = self.stm.describe_consumers("g");
+        let mut live = self.stm.describe_consumers("g");
+        // The pause is not stored.
+        if let Some(live) = live.as_mut().ok().filter(|it| self.is_paced && it.state == GroupState::Assigning) {
+            live.state = self.load(&self.log).state("g");
+        }
         assert_eq!(self.load(&self.log).describe_consumers("g"), live);
         assert_eq!(self.load(&self.compacted()).describe_consumers("g"), live, "after compaction");
     }
@@ -445,8 +451,11 @@ impl World {
     }
 }
 
-fn empty_stm(catalog: &Rc<MemoryCatalog>) -> GroupStm {
-    let config = GroupCoordinatorConfig { initial_rebalance_delay_ms: 0, ..GroupCoordinatorConfig::default() };
+fn empty_stm(catalog: &Rc<MemoryCatalog>, is_paced: bool) -> GroupStm {
+    let mut config = GroupCoordinatorConfig { initial_rebalance_delay_ms: 0, ..GroupCoordinatorConfig::default() };
+    if is_paced {
+        (config.prompt_members_max, config.member_pause_us) = (1, 20_000);
+    }
     GroupStm::new(Rc::new(config)).with_catalog(catalog.clone())
 }
 
@@ -505,8 +514,8 @@ fn get_partitions(mut bytes: &[u8], catalog: &MemoryCatalog) -> PartitionSet {
     partitions
 }
 
-fn run_history(steps: Vec<Step>) {
-    let mut world = World::new();
+fn run_history(steps: Vec<Step>, is_paced: bool) {
+    let mut world = World::new(is_paced);
     for (at, step) in steps.into_iter().enumerate() {
         world.run(step);
         world.check_owners();
@@ -522,11 +531,18 @@ proptest! {
 
     #[test]
     fn a_partition_never_has_two_owners(steps in prop::collection::vec(step(false), 1..200)) {
-        run_history(steps);
+        run_history(steps, false);
     }
 
     #[test]
     fn a_partition_never_has_two_owners_during_migration(steps in prop::collection::vec(step(true), 1..200)) {
-        run_history(steps);
+        run_history(steps, false);
+    }
+
+    #[test]
+    fn a_partition_never_has_two_owners_while_assignments_pause(
+        steps in any::<bool>().prop_flat_map(|is_mixed| prop::collection::vec(step(is_mixed), 1..200)),
+    ) {
+        run_history(steps, true);
     }
 }

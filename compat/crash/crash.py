@@ -3,7 +3,7 @@ acknowledged data is lost.
 
     crash.py --port PORT --log FILE --cycles N --shards 2[,1,3] [--seed S] -- BROKER COMMAND WITH {shards}
 
-Three idempotent producers (acks=all) and a group with one member run all the time. In each cycle,
+Three idempotent producers (acks=all) and a group with one member outlive all kills. In each cycle,
 they run for a moment, then the broker is killed with SIGKILL and started again with the same data.
 In every fourth cycle, it is killed once more during recovery. Then these conditions are checked:
 
@@ -21,6 +21,7 @@ tests with the simulated disk do.
 
 import argparse
 import contextlib
+import math
 import pathlib
 import random
 import socket
@@ -136,11 +137,13 @@ class Writer(threading.Thread):
         #: Partition and offset of each acknowledged record of this producer.
         self.acked: dict[int, tuple[int, int]] = {}
         self.produced = 0
+        #: The number of records after which the producer pauses.
+        self.allowed: float = math.inf
         self.failure: str | None = None
 
     def run(self) -> None:
         while not self.stopping.is_set() and not self.failure:
-            if len(self.producer) >= UNDER_WAY:
+            if len(self.producer) >= UNDER_WAY or self.produced >= self.allowed:
                 self.producer.poll(0.01)
                 continue
             seq = self.produced
@@ -334,9 +337,14 @@ def check_everything(address: str, ledger: Ledger, owed_records, owed_commits) -
 
 def one_cycle(number: int, broker: Broker, address: str, writers, reader, ledger, dice: random.Random) -> None:
     before = {writer: len(writer.owed()) for writer in writers}
+    for writer in writers:
+        writer.allowed = math.inf
     wait_until("the producers are served again", lambda: all(len(w.owed()) > count for w, count in before.items()))
     time.sleep(dice.uniform(0, 0.8))
     broker.kill()
+    # If the producers went on during the checks, each check would make the next one longer.
+    for writer in writers:
+        writer.allowed = writer.produced + UNDER_WAY
     # Read after the kill, so that everything acknowledged here was acknowledged by the killed
     # process.
     records = {writer.number: writer.owed() for writer in writers}

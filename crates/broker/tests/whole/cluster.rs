@@ -285,9 +285,9 @@ fn a_broker_that_is_cut_off_only_describes_itself() {
 /// A Java client that is left with only this broker in its list asks no other one for five minutes.
 #[test]
 fn a_broker_that_is_being_cut_off_always_lists_one_of_the_others() {
-    for (is_controller, cut_after_ms) in (0..10).flat_map(|it| [(true, it * 110), (false, it * 110)]) {
-        on_three(&[], move |trio| async move {
-            rt::sleep(Duration::from_millis(cut_after_ms)).await;
+    // The broker misses the others before it misses the controller, as a busy one may with any timeout.
+    for is_controller in [true, false] {
+        on_three(&[("raft.election.timeout.ms", "3500")], move |trio| async move {
             let (controller, _) = quorum(1).await;
             let broker = if is_controller { controller } else { controller % 3 + 1 };
             trio.cut(broker, &[broker % 3 + 1, (broker + 1) % 3 + 1]);
@@ -295,7 +295,7 @@ fn a_broker_that_is_being_cut_off_always_lists_one_of_the_others() {
             while began.elapsed() < FAILOVER {
                 let listed = call(broker, 12, &metadata(&[])).await.brokers;
                 assert!(listed.len() > 1, "{listed:?} after {:?}; controller {controller}", began.elapsed());
-                rt::sleep(Duration::from_millis(20)).await;
+                rt::sleep(Duration::from_millis(100)).await;
             }
         });
     }

@@ -65,7 +65,11 @@ fn start(harness: &mut Harness<Broker>, id: i32, settings: Settings, seeds: &'st
     harness.start_server(&host(id), async move |control| {
         let (number, rack) = (id.to_string(), format!("r{id}"));
         let settings = [&[("node.id", &*number), ("broker.rack", &*rack)], settings].concat();
-        control.offer(Broker::start_as(&host(id), &settings, Some(peering(id, seeds))).await);
+        let mut peering = peering(id, seeds);
+        if let Some((_, ms)) = settings.iter().find(|(name, _)| *name == "raft.election.timeout.ms") {
+            peering.replication.election_timeout = Duration::from_millis(ms.parse().unwrap());
+        }
+        control.offer(Broker::start_as(&host(id), &settings, Some(peering)).await);
         control.until_stop().await;
     });
 }

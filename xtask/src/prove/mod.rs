@@ -15,7 +15,7 @@ mod tests;
 use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use crate::process;
 use coverage::Sources;
@@ -29,6 +29,9 @@ Runs those parts of the long tests that have not passed on the current code, and
   --status     run nothing; list the steps, and fail unless each has passed on the current code
   --again      also run the parts that have passed
   --minutes N  start no further part after N minutes";
+
+/// The times of files come from a coarser clock, and may be this much too early.
+const FILE_CLOCK_LAG: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Options {
@@ -78,13 +81,21 @@ fn run_part(root: &Path, step: &Step, part: usize, digest: String) -> Result<Par
     let commit = Sources::new(root).commit(step)?;
     let (command, log) = (&step.parts[part], format!("target/prove/{}-{}.log", step.name, part + 1));
     eprintln!("{}, part {} of {}\n  $ {command}\n  > {log}", step.name, part + 1, step.parts.len());
-    let began = Instant::now();
+    let (began, began_at) = (Instant::now(), SystemTime::now());
     let (code, output) = execute(root, command, step.time_max, &root.join(&log))
         .map_err(|error| format!("cannot run `{command}` with its output in {log}: {error}"))?;
     let (seconds, outcome) = (began.elapsed().as_secs(), output::judge(code, &output));
     match &outcome {
         Ok(summary) => eprintln!("  passed: {summary}"),
-        Err(reason) => eprintln!("{}\n  failed: {reason}", output::tail(&output)),
+        Err(reason) => {
+            eprintln!("{}\n  failed: {reason}", output::tail(&output));
+            let folder = log.trim_end_matches(".log");
+            match keep_suite_logs(root, began_at, &root.join(folder)) {
+                Ok(0) => {}
+                Ok(count) => eprintln!("  {count} logs of suites are copied to {folder}"),
+                Err(error) => eprintln!("  the logs of suites cannot be copied to {folder}: {error}"),
+            }
+        }
     }
     if Sources::new(root).digest(step)? != digest {
         return Err(format!("the code of {} has changed during the run, so the result is not recorded", step.name));
@@ -108,6 +119,25 @@ fn execute(root: &Path, command: &str, time_max: Duration, log: &Path) -> std::i
     child.args(["--kill-after=30", &time_max.as_secs_f64().to_string(), "env"]).args(command.split_whitespace());
     let status = child.current_dir(root).stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out).status()?;
     Ok((status.code(), String::from_utf8_lossy(&std::fs::read(log)?).into_owned()))
+}
+
+/// Copies the logs of `compat/run` that have changed `since` to `folder`, because the next part may
+/// overwrite them. Returns their number.
+fn keep_suite_logs(root: &Path, since: SystemTime, folder: &Path) -> std::io::Result<usize> {
+    let (logs, mut count) = (root.join("target/compat/logs"), 0);
+    if !logs.exists() {
+        return Ok(0);
+    }
+    for entry in std::fs::read_dir(logs)? {
+        let entry = entry?;
+        let metadata = entry.metadata()?;
+        if metadata.is_file() && metadata.modified()? + FILE_CLOCK_LAG >= since {
+            std::fs::create_dir_all(folder)?;
+            std::fs::copy(entry.path(), folder.join(entry.file_name()))?;
+            count += 1;
+        }
+    }
+    Ok(count)
 }
 
 /// Adds a result to the record and to the page. Runs of different steps may do so at the same time.

@@ -104,6 +104,19 @@ fn a_run_continues_with_the_parts_that_have_not_passed() {
 }
 
 #[test]
+fn the_logs_of_a_failed_part_outlast_the_next_part() {
+    let repository = Repository::new("logs");
+    repository.write("target/compat/logs/old.log", "");
+    let old = File::options().write(true).open(repository.0.join("target/compat/logs/old.log"));
+    old.unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+    repository.write("0-10", "echo first > target/compat/logs/suite.log; exit 1");
+    repository.write("10-20", "echo second > target/compat/logs/suite.log");
+    repository.check("long", LONG, Some("code: long"));
+    assert_eq!(repository.read("target/prove/long-1/suite.log"), "first\n");
+    assert!(["long-1/old.log", "long-2"].iter().all(|it| !repository.0.join("target/prove").join(it).exists()));
+}
+
+#[test]
 fn a_result_holds_until_covered_code_or_its_command_changes() {
     let repository = Repository::new("covers");
     repository.check("", "0-10 10-20 20-30 short", None);

@@ -107,7 +107,8 @@ pub(crate) async fn part(
     let found = service.cluster.state().topic_by_id(id.topic).and_then(|it| Some((it.name.to_string(), it.mirror?)));
     let (topic, link) = found.ok_or((ErrorCode::InvalidRequest, "the topic is not mirrored".to_owned()))?;
     let source = service.source(link.mirror).await.map_err(refusal)?;
-    let is_vouched = service.source_sighting.get().is_some_and(|seen| seen.vouches_for(id, link));
+    // A later part would not notice that a shorter topic has replaced the one of the earlier parts.
+    let is_vouched = from == Offset::ZERO && service.source_sighting.get().is_some_and(|it| it.vouches_for(id, link));
     if !is_vouched && let Some(added) = look_up(service, &source, id, &topic, link).await? {
         return Ok(added);
     }

@@ -163,8 +163,8 @@ fn a_source_that_has_lost_records_stops_the_partition_until_a_recopy() {
     });
 }
 
-#[test]
-fn verify_reads_the_metadata_of_a_wide_topic_rarely_and_again_before_it_reports_a_difference() {
+/// Runs `test` with a mirror that has copied one batch in each of 200 partitions.
+fn with_wide_source(test: impl AsyncFnOnce(ScriptedSource, MirrorSide) + 'static) {
     on_stage(async move |stage| {
         let (old, new) = (ScriptedSource::start(&[0; 200]).await, MirrorSide::start(&stage, "new", 1, &[]).await);
         (0..200).for_each(|index| old.push(index, batch_at(0, &["a"])));
@@ -172,6 +172,27 @@ fn verify_reads_the_metadata_of_a_wide_topic_rarely_and_again_before_it_reports_
         for index in 0..200 {
             new.until_range("t", index, 0..1).await;
         }
+        test(old, new).await;
+    });
+}
+
+#[test]
+fn verify_notices_that_a_wide_topic_is_deleted_between_two_parts() {
+    with_wide_source(async |old, new| {
+        old.withheld_from.set(Some(1));
+        old.push(0, batch_at(1, &["b"]));
+        let client = new.client.clone();
+        let verified = rt::spawn(rt::TaskClass::Kafka, async move { client.verify_mirror("t", 0).await });
+        rt::sleep(Duration::from_millis(50)).await;
+        old.edit(0, Vec::clear);
+        old.hides_topic.set(true);
+        assert_refused(verified.await, ErrorCode::InvalidRequest, "deleted");
+    });
+}
+
+#[test]
+fn verify_reads_the_metadata_of_a_wide_topic_rarely_and_again_before_it_reports_a_difference() {
+    with_wide_source(async |old, new| {
         let before = old.metadata_count.get();
         for index in 0..200 {
             assert_eq!(new.differences("t", index).await, [""; 0]);

@@ -361,9 +361,13 @@ def one_cycle(number: int, broker: Broker, address: str, writers, reader, ledger
 
 
 def finish(address: str, writers, reader, ledger: Ledger) -> None:
+    # The member stops first, so that its successor has records to read.
+    reader.stop()
+    for writer in writers:
+        writer.allowed = writer.produced + UNDER_WAY
+    wait_until("the producers write their last records", lambda: all(w.produced >= w.allowed for w in writers))
     for writer in writers:
         writer.drain()
-    reader.stop()
     # Read again from the first offset, because records that were correct must not have changed
     # since.
     again = Ledger()
@@ -379,6 +383,7 @@ def resume(address: str, ledger: Ledger) -> None:
     """Checks that a new member starts exactly at the committed offsets."""
     start = {p: max(offset, 0) for p, offset in committed(address).items()}
     left = {p for p in start if start[p] < ledger.next_offset[p]}
+    assert len(left) == PARTITIONS, f"only the partitions {left} have records after the committed offsets"
     member = consumer(address, GROUP)
     member.subscribe([TOPIC])
     first: dict[int, int] = {}

@@ -62,8 +62,8 @@ pub(crate) async fn metadata(request: &mut RequestContext, body: MetadataRequest
         // The client may well reach the other brokers, and only they can have a controller.
         controller_id = nodes.iter().find(|node| !brokers.is_alive(node.broker)).map_or(controller_id, |node| node.id);
     } else if !cluster.may_be_cut_off() {
-        // Clients replace their list of brokers. One that misses the majority once may stay with
-        // this broker for minutes.
+        // Clients replace their list of brokers, so a client that receives only brokers which are
+        // cut off may ask no other for minutes.
         nodes.retain(|node| brokers.is_alive(node.broker));
     }
     let mut response = MetadataResponse {

@@ -285,7 +285,7 @@ fn a_broker_that_is_cut_off_only_describes_itself() {
 /// A Java client that is left with only this broker in its list asks no other one for five minutes.
 #[test]
 fn a_broker_that_is_being_cut_off_always_lists_one_of_the_others() {
-    // The broker misses the others before it misses the controller, as a busy one may with any timeout.
+    // The broker misses the others before the controller, as a busy one may with any timeout.
     for is_controller in [true, false] {
         on_three(&[("raft.election.timeout.ms", "3500")], move |trio| async move {
             let (controller, _) = quorum(1).await;

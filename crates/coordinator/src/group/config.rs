@@ -37,7 +37,7 @@ pub struct GroupCoordinatorConfig {
     pub subscribed_topics_max: usize,
     /// A consumer group with up to this many members gets a new assignment with each change.
     pub prompt_members_max: usize,
-    /// A larger one pauses after each assignment, for this many microseconds for each member.
+    /// A larger group pauses after each assignment, for this many microseconds for each member.
     pub member_pause_us: u64,
     /// `group.consumer.assignors`. There is at least one, and the first one is the default.
     pub assignors: Vec<Assignor>,

@@ -6,7 +6,7 @@
 //!  ───────────▶ group epoch ───────────▶ target assignment ──────────▶ its current assignment
 //! ```
 //!
-//! Everything except deadlines, the pace and the progress of searches is stored. A decision has
+//! Everything except deadlines, the pause and the progress of searches is stored. A decision has
 //! several steps, each of which needs the results of the previous ones. So it applies each record
 //! as it writes it, and undoes all of them when it ends. Only replay changes the stored state
 //! permanently.
@@ -18,7 +18,7 @@
 //! - The group recovers from any prefix of a decision's records, because a new epoch starts
 //!   whenever the fingerprint of the state differs from the stored one.
 //!
-//! Reading order: `stored`; `heartbeat`; `target` with `demand`, `matching` and `pace`;
+//! Reading order: `stored`; `heartbeat`; `target` with `demand`, `matching` and `pause`;
 //! `reconcile`; `presence`; `replay`; `queries`; `classic_members` and `migration`.
 
 mod classic_members;
@@ -26,7 +26,7 @@ mod demand;
 mod heartbeat;
 mod matching;
 mod migration;
-mod pace;
+mod pause;
 mod presence;
 mod queries;
 mod reconcile;
@@ -40,7 +40,7 @@ use ailurus_model::Revision;
 use ailurus_stm::Tick;
 
 use crate::group::consumer::matching::Matcher;
-use crate::group::consumer::pace::Pace;
+use crate::group::consumer::pause::AssignmentPause;
 use crate::group::consumer::stored::{ConsumerGroupMember, Stored};
 use crate::group::deadlines::Deadlines;
 use crate::group::effects::Cx;
@@ -59,7 +59,7 @@ pub(crate) struct ConsumerGroup {
     stored: Stored,
     deadlines: Deadlines,
     matcher: Matcher,
-    pace: Pace,
+    pause: AssignmentPause,
     /// The revision of the catalog for which the target assignment is known to be up to date.
     /// While it is current, a heartbeat need not examine the other members.
     up_to_date: Option<Revision>,
@@ -84,7 +84,7 @@ impl ConsumerGroup {
             stored: Stored::default(),
             deadlines: Deadlines::default(),
             matcher: Matcher::default(),
-            pace: Pace::default(),
+            pause: AssignmentPause::default(),
             up_to_date: None,
             draft: DecisionDraft::default(),
         }
@@ -120,7 +120,7 @@ impl ConsumerGroup {
 
     /// Returns the end of the pause for which changes of the members wait.
     fn assignment_due(&self) -> Option<Tick> {
-        self.pace.due().filter(|_| self.members_count() > 0)
+        self.pause.due().filter(|_| self.members_count() > 0)
     }
 
     /// Runs a decision, and passes on the records that it has written unless it fails.

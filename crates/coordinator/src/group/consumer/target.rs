@@ -4,7 +4,7 @@ use ailurus_rt::Limit;
 
 use crate::group::consumer::ConsumerGroup;
 use crate::group::consumer::demand::GroupDemand;
-use crate::group::consumer::pace::Pace;
+use crate::group::consumer::pause::AssignmentPause;
 use crate::group::consumer::stored::{PARTITION_BYTES, names_bytes};
 use crate::group::effects::Cx;
 use crate::group::event::EventKind;
@@ -13,11 +13,11 @@ use crate::group::format::consumer::{ConsumerRecord, GroupEpoch, TargetEpoch};
 impl ConsumerGroup {
     /// Like [`Self::update_target`], but a large group first completes its pause.
     pub(super) fn update_target_soon(&mut self, cx: &mut Cx<'_>, have_members_changed: bool) -> bool {
-        if !self.pace.is_paused(cx.now.tick, self.members_count(), cx.config) {
+        if !self.pause.lasts(cx.now.tick, self.members_count(), cx.config) {
             return self.update_target(cx);
         }
         if have_members_changed {
-            self.pace.fall_behind();
+            self.pause.fall_behind();
         }
         true
     }
@@ -27,7 +27,7 @@ impl ConsumerGroup {
     pub(super) fn update_target(&mut self, cx: &mut Cx<'_>) -> bool {
         let revision = cx.catalog.revision();
         let is_unchanged = |group: &Self| group.draft.records.is_empty() && group.matcher.due().is_none();
-        let is_behind = self.pace.due().is_some();
+        let is_behind = self.pause.due().is_some();
         if is_unchanged(self) && !is_behind && self.up_to_date == Some(revision) {
             return true;
         }
@@ -38,9 +38,9 @@ impl ConsumerGroup {
             self.event(cx, EventKind::TopicsChanged);
         }
         // Without a pause, a group that exceeds a limit keeps refusing further members.
-        self.pace = match fits {
-            true => Pace::after_assignment(cx.now.tick, self.members_count(), cx.config),
-            false => Pace::default(),
+        self.pause = match fits {
+            true => AssignmentPause::after_assignment(cx.now.tick, self.members_count(), cx.config),
+            false => AssignmentPause::default(),
         };
         self.up_to_date = (fits && is_unchanged(self)).then_some(revision);
         fits

@@ -4,7 +4,7 @@
 //! application would take time in proportion to their square. So a large group pauses after each
 //! assignment, for a time that is also proportional to its members.
 //!
-//! Nothing of this is stored. After a load, the first heartbeat finds the fingerprint outdated.
+//! None of this is stored. After a load, the first heartbeat finds the fingerprint outdated.
 
 use ailurus_stm::Tick;
 
@@ -12,22 +12,22 @@ use crate::group::config::GroupCoordinatorConfig;
 
 /// The pause of a group after its last assignment.
 #[derive(Default)]
-pub(super) struct Pace {
+pub(super) struct AssignmentPause {
     resumes_at: Tick,
     /// Whether members have changed during the pause.
     is_behind: bool,
 }
 
-impl Pace {
-    /// Returns the pace after an assignment for `members`.
-    pub(super) fn after_assignment(now: Tick, members: usize, config: &GroupCoordinatorConfig) -> Pace {
+impl AssignmentPause {
+    /// Returns the pause after an assignment for `members`.
+    pub(super) fn after_assignment(now: Tick, members: usize, config: &GroupCoordinatorConfig) -> AssignmentPause {
         let pause_ms =
             if members > config.prompt_members_max { members as u64 * config.member_pause_us / 1000 } else { 0 };
-        Pace { resumes_at: now.plus_ms(pause_ms), is_behind: false }
+        AssignmentPause { resumes_at: now.plus_ms(pause_ms), is_behind: false }
     }
 
     /// Returns whether the next assignment of a group with `members` has to wait.
-    pub(super) fn is_paused(&self, now: Tick, members: usize, config: &GroupCoordinatorConfig) -> bool {
+    pub(super) fn lasts(&self, now: Tick, members: usize, config: &GroupCoordinatorConfig) -> bool {
         now < self.resumes_at && members > config.prompt_members_max
     }
 

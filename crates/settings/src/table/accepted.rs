@@ -92,7 +92,7 @@ pub const TOPIC_ACCEPTED: &[Setting] = &[
 
 const FOR_TOOLS: &str = "Each broker is also a controller; the value is only shown to tools, and has no effect.";
 const THREADS: &str = "Work runs on shards, not on thread pools; the value is stored and has no effect.";
-const AT_ONCE: &str = "Assignments are computed at once, on the group's shard; the value has no effect.";
+const OWN_PACE: &str = "The group's shard computes its assignments, and decides when; the value has no effect.";
 const NO_WARMUP: &str = "The assignor uses no warm-up tasks, as in Kafka; the value has no effect.";
 const KERBEROS: &str = "Brokers do not log in to each other with Kerberos; the value is stored and has no effect.";
 
@@ -144,15 +144,15 @@ pub const BROKER_ACCEPTED: &[Setting] = &[
         1,
         "Each transaction is aborted at its own timeout; the value has no effect.",
     ),
-    fixed_ms("group.consumer.assignment.interval.ms", "1000", 0, AT_ONCE),
-    fixed_ms("group.consumer.min.assignment.interval.ms", "0", 0, AT_ONCE),
-    fixed_ms("group.consumer.max.assignment.interval.ms", "15000", 0, AT_ONCE),
-    fixed_ms("group.share.assignment.interval.ms", "1000", 0, AT_ONCE),
-    fixed_ms("group.share.min.assignment.interval.ms", "0", 0, AT_ONCE),
-    fixed_ms("group.share.max.assignment.interval.ms", "15000", 0, AT_ONCE),
-    fixed_ms("group.streams.assignment.interval.ms", "1000", 0, AT_ONCE),
-    fixed_ms("group.streams.min.assignment.interval.ms", "0", 0, AT_ONCE),
-    fixed_ms("group.streams.max.assignment.interval.ms", "15000", 0, AT_ONCE),
+    fixed_ms("group.consumer.assignment.interval.ms", "1000", 0, OWN_PACE),
+    fixed_ms("group.consumer.min.assignment.interval.ms", "0", 0, OWN_PACE),
+    fixed_ms("group.consumer.max.assignment.interval.ms", "15000", 0, OWN_PACE),
+    fixed_ms("group.share.assignment.interval.ms", "1000", 0, OWN_PACE),
+    fixed_ms("group.share.min.assignment.interval.ms", "0", 0, OWN_PACE),
+    fixed_ms("group.share.max.assignment.interval.ms", "15000", 0, OWN_PACE),
+    fixed_ms("group.streams.assignment.interval.ms", "1000", 0, OWN_PACE),
+    fixed_ms("group.streams.min.assignment.interval.ms", "0", 0, OWN_PACE),
+    fixed_ms("group.streams.max.assignment.interval.ms", "15000", 0, OWN_PACE),
     Setting {
         name: "background.threads",
         kind: Int,
@@ -255,7 +255,7 @@ pub const GROUP_ACCEPTED: &[Setting] = &[
         broker: &[("group.consumer.assignment.interval.ms", 1)],
         min: Some("group.consumer.min.assignment.interval.ms"),
         max: Some("group.consumer.max.assignment.interval.ms"),
-        doc: AT_ONCE,
+        doc: OWN_PACE,
         ..GROUP_ROW
     },
     Setting {
@@ -266,7 +266,7 @@ pub const GROUP_ACCEPTED: &[Setting] = &[
         broker: &[("group.share.assignment.interval.ms", 1)],
         min: Some("group.share.min.assignment.interval.ms"),
         max: Some("group.share.max.assignment.interval.ms"),
-        doc: AT_ONCE,
+        doc: OWN_PACE,
         ..GROUP_ROW
     },
     Setting {
@@ -277,7 +277,7 @@ pub const GROUP_ACCEPTED: &[Setting] = &[
         broker: &[("group.streams.assignment.interval.ms", 1)],
         min: Some("group.streams.min.assignment.interval.ms"),
         max: Some("group.streams.max.assignment.interval.ms"),
-        doc: AT_ONCE,
+        doc: OWN_PACE,
         ..GROUP_ROW
     },
     Setting {
@@ -287,8 +287,8 @@ pub const GROUP_ACCEPTED: &[Setting] = &[
         doc: "Streams groups have one assignor; the value has no effect.",
         ..GROUP_ROW
     },
-    Setting { name: "consumer.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
-    Setting { name: "share.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
-    Setting { name: "streams.assignor.offload.enable", kind: Boolean, doc: AT_ONCE, ..INTERNAL_ROW },
+    Setting { name: "consumer.assignor.offload.enable", kind: Boolean, doc: OWN_PACE, ..INTERNAL_ROW },
+    Setting { name: "share.assignor.offload.enable", kind: Boolean, doc: OWN_PACE, ..INTERNAL_ROW },
+    Setting { name: "streams.assignor.offload.enable", kind: Boolean, doc: OWN_PACE, ..INTERNAL_ROW },
     Setting { name: "streams.num.warmup.replicas", kind: Int, valid: AtLeast(0), doc: NO_WARMUP, ..INTERNAL_ROW },
 ];

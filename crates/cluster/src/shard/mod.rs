@@ -511,7 +511,7 @@ impl ClusterShard {
     /// Returns whether the unreachable brokers may have the majority of a log.
     fn misses_majority(&self) -> bool {
         let (unreachable, all) = (self.view.unreachable().len(), self.state().nodes().len());
-        // Half of the brokers may have it, unless they are a single broker.
+        // Half of the brokers can be two of the three replicas of a log. One broker cannot.
         2 * unreachable > all || (2 * unreachable == all && unreachable > 1)
     }
 

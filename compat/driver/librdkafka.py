@@ -239,7 +239,8 @@ def run_one(address: str, scripts: pathlib.Path, unit: str, setup: Setup = Setup
         "TESTS": number,
         "TEST_KAFKA_VERSION": KAFKA_VERSION,
         "TEST_CONSUMER_GROUP_PROTOCOL": "consumer" if protocol else "classic",
-        "TEST_REPORT": str(report),
+        # The runner cuts this path to 127 bytes.
+        "TEST_REPORT": report.name,
         "KAFKA_PATH": str(scripts),
         "BROKERS": address,
         **{name: str(value) for name, value in setup.env.items()},

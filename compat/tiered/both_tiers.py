@@ -50,15 +50,12 @@ class Scenario:
         self.ledger = Ledger(cluster.bootstrap)
         #: The expected log start of each partition.
         self.starts = dict.fromkeys(PARTITIONS, 0)
-        #: For each partition, an early offset at which an object ends.
-        self.borders: dict[int, int] = {}
         self.changes = 0
 
     def kill_leader(self) -> None:
         """Kills a leader that uploads, and starts it again when the others have deleted what it lacks."""
         with self.ledger.writing():
             self._wait_until_only_remote(self._offsets(wire.LATEST))
-            self.borders = self._offsets(wire.EARLIEST_PENDING)
             victim = self._leader(self.chance.choice(PARTITIONS))
             self.cluster.members[victim].kill()
             killed_at = time.time()
@@ -107,17 +104,21 @@ class Scenario:
                     require(is_right and not found.error, f"the search for {timestamp} found {found} instead of offset {first}")
 
     def delete_records(self) -> None:
-        """Moves the log start into an aborted transaction in the store, behind at least one object."""
-        for partition, border in self.borders.items():
-            aborted = [record for record in self.ledger.records(partition, border) if record.key in self.ledger.aborted]
-            self.starts[partition] = self.chance.choice(aborted[: len(aborted) // 2]).offset
-        self.ledger.check(self.starts, (COMMITTED,))
-        before = self._objects()
-        for deletion in self.admin.delete_records([TopicPartition(TOPIC, *start) for start in self.starts.items()]).values():
-            deletion.result(DEADLINE_SECONDS)
-        self._check()
-        self.search_by_time()
-        observe.until("objects of deleted records disappear", lambda: before - self._objects())
+        """Moves the log start into an aborted transaction in the store. A rewrite of shared objects
+        may have put all records before it into the same object, so none has to disappear.
+        """
+        self._move_starts_past(self.starts)
+
+    def delete_objects(self) -> None:
+        """Moves the log start behind all objects that exist, which must then disappear."""
+        self._wait_until_uploaded()
+        before, ends = self._objects(), self._offsets(wire.LATEST)
+        require(bool(before), "the store has no objects")
+        with self.ledger.writing():
+            pass
+        self._wait_until_uploaded()
+        self._move_starts_past(ends)
+        observe.until("the objects of deleted records disappear", lambda: before.isdisjoint(self._objects()))
         self._check()
 
     def add_replica(self) -> None:
@@ -201,6 +202,17 @@ class Scenario:
         found = self._offsets(wire.EARLIEST)
         require(found == self.starts, f"the logs start at {found} instead of {self.starts}")
         self.ledger.check(self.starts)
+
+    def _move_starts_past(self, offsets: dict[int, int]) -> None:
+        """Deletes the records of each partition up to an aborted one that is not before its offset."""
+        for partition, offset in offsets.items():
+            aborted = [record for record in self.ledger.records(partition, offset) if record.key in self.ledger.aborted]
+            self.starts[partition] = self.chance.choice(aborted[: len(aborted) // 2]).offset
+        self.ledger.check(self.starts, (COMMITTED,))
+        for deletion in self.admin.delete_records([TopicPartition(TOPIC, *start) for start in self.starts.items()]).values():
+            deletion.result(DEADLINE_SECONDS)
+        self._check()
+        self.search_by_time()
 
     def _check_uploaded(self) -> None:
         self._wait_until_uploaded()
@@ -287,8 +299,10 @@ class Scenario:
 
 
 Step = Callable[[Scenario], None]
-SHORT: list[Step] = [Scenario.kill_leader, Scenario.search_by_time, Scenario.delete_records]
-USUAL: list[Step] = [Scenario.kill_leader, Scenario.pause_uploads, Scenario.delete_records, Scenario.add_replica, Scenario.expire]
+SHORT: list[Step] = [Scenario.kill_leader, Scenario.search_by_time, Scenario.delete_records, Scenario.delete_objects]
+USUAL: list[Step] = [
+    Scenario.kill_leader, Scenario.pause_uploads, Scenario.delete_records, Scenario.add_replica, Scenario.delete_objects, Scenario.expire,
+]
 #: The steps with each store. The verification and the deletion of the topic follow them.
 ROUNDS: dict[str, tuple[type[stores.Store], list[Step]]] = {
     "file": (stores.Folder, USUAL),

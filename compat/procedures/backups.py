@@ -67,7 +67,7 @@ def _continue_from_the_store(stage: Stage, size: int) -> None:
 
 def trial_of_a_backup(stage: Stage) -> None:
     """A second broker starts with a backup while the first one runs: without a store, and read-only."""
-    require_says(BACKUP, "Give it no `remote.storage.url`, or add `--set remote.storage.read.only=true`")
+    require_says(BACKUP, "Give it neither `remote.storage.url` nor `iceberg.storage.url`, or add `--set remote.storage.read.only=true`")
     site, ledger = stage.filled(1)
     (archive,) = _back_up(site).values()
     for is_read_only in (False, True):

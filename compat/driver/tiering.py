@@ -40,7 +40,11 @@ def until_only_remote(cluster: Cluster, topic: str, partitions: int) -> None:
         starts = offsets(wire.EARLIEST_LOCAL)
         return bool(starts) and all(starts[partition] >= end for partition, end in ends.items())
 
-    observe.until(f"the local logs start at or after {ends}", is_only_remote, interval=0.2)
+    try:
+        observe.until(f"the local logs start at or after {ends}", is_only_remote, interval=0.2)
+    except tools.Failed as failure:
+        local, pending, latest = (offsets(it) for it in (wire.EARLIEST_LOCAL, wire.EARLIEST_PENDING, wire.LATEST))
+        raise tools.Failed(f"{failure}; they start at {local}, are uploaded below {pending}, and end at {latest}") from None
 
 
 def verify(program: pathlib.Path, cluster: Cluster, partitions: int) -> None:

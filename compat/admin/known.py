@@ -70,6 +70,14 @@ def _appends_beside_another_fault(request: Request) -> bool:
     return any(has_fault(it) and any(each["config_operation"] in (APPEND, SUBTRACT) for each in it["configs"]) for it in resources)
 
 
+def _crosses_default_lags(request: Request) -> bool:
+    def crosses(resource: Message) -> bool:
+        lags = {it["name"]: int(it["value"]) for it in resource.get("configs", []) if re.fullmatch(r" *[+-]?\d+ *", it["value"] or "")}
+        return lags.get("log.cleaner.min.compaction.lag.ms", 0) > lags.get("log.cleaner.max.compaction.lag.ms", 2**63)
+
+    return any(map(crosses, request.body.get("resources") or []))
+
+
 def _is_unknown(change: Change) -> bool:
     return change.name in ("no.such.setting", "", "Retention.ms", "retention.ms" if change.kind == BROKER else "log.retention.ms")
 
@@ -91,6 +99,7 @@ ALL = [
     Difference("`NaN` and Java's suffixes, as in `0.3d`", change=lambda it: it.value in ("NaN", "0.3d")),
     Difference("negative limits", change=lambda it: it.is_number(r"(log\.)?retention\.bytes|log\.retention\.ms", -9, -2) or it.is_number(r"log\.flush\.interval\.ms", -9, -1)),
     Difference("`log.retention.ms=0`", change=lambda it: it.is_number(r"log\.retention\.ms", 0, 0)),
+    Difference("a minimum lag of compaction above the maximum, as defaults of brokers", request=_crosses_default_lags),
     Difference("an unknown setting of a broker; deleting a setting that cannot be set", change=lambda it: _is_unknown(it) and (it.kind == BROKER or it.operation == DELETE)),
     Difference("a resource that DescribeConfigs names twice", request=lambda it: it.api == "DescribeConfigs" and _repeats_resource(it)),
     Difference("a resource that AlterConfigs names twice", request=lambda it: it.api == "AlterConfigs" and _repeats_resource(it)),
@@ -98,6 +107,7 @@ ALL = [
     Difference("a partition that a reassignment names twice", request=lambda it: it.api == "AlterPartitionReassignments" and _repeats_partition(it)),
     Difference("CreateTopics with both `a.b` and `a_b`", request=lambda it: it.api == "CreateTopics" and _collides(it)),
     Difference("APPEND and SUBTRACT for a group or a subscription", change=lambda it: it.kind in (GROUP, SUBSCRIPTION) and it.operation in (APPEND, SUBTRACT)),
+    Difference("SUBTRACT with spaces between the elements", change=lambda it: it.operation == SUBTRACT and ", " in it.value),
     # values.HARMLESS has no list, so topics never inherit another one than the default.
     Difference("APPEND and SUBTRACT for a list that is inherited"),
     Difference("APPEND and SUBTRACT for a setting that is no list", request=_appends_beside_another_fault),
@@ -114,8 +124,9 @@ ALL = [
     Difference("the order of replicas in Metadata during a reassignment"),
     # sequence.py does not extend such topics.
     Difference("CreatePartitions if the partitions have different numbers of replicas"),
-    # patterns.py draws another expression.
+    # For these two, patterns.py draws another expression.
     Difference(r"`\p{Ll}` with `(?i)`"),
+    Difference(r"a range such as `[a-\x{D800}]` with `(?i)`"),
     Difference("ElectLeaders with an unknown type and no partitions", request=lambda it: it.body.get("election_type") == 2 and not it.body["topic_partitions"]),
     Difference("ElectLeaders", response=r"ElectLeaders .*/error_code: (0, 84|84, 0)"),
     Difference("target assignments and regular expressions of consumer groups", response=r"ConsumerGroupDescribe .*_epoch: \d+, \d+"),

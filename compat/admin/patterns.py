@@ -5,6 +5,7 @@ names are also topics, to which consumer groups subscribe with some of the expre
 """
 
 import random
+import re
 
 from driver.tools import Failed
 
@@ -33,6 +34,8 @@ FLAGS = _words("(?i) (?-i) (?m) (?s) (?i-s) (?)")
 ODD = _words(r"""( ) [ ] [^ { } , - | \ * + ? {,2} {01} {2,1} {1001} {1,1001} {99999999999} *+ ** && ~~ -- [: :] [:a:] [[:^:]] \1 \8 \18
     \E \Q \Z \C \G \h \e \R \u0061 \x6 \x{} \x{110000} \p \p{ \p{Alpha} \p{IsLatin} \p{lu} \p{^} \pé \é (?x) (?u) (?i-) (?= (?! (?<=
     (?> (?# (?P=n) (?P<> (?P<1> (?<a.b> \b{start}""")
+#: The known differences with `(?i)`. RE2/J does not look for other cases in a range of all characters.
+DIFFERS_WITHOUT_CASE = re.compile(r"Ll\}|(?<!\\x00)-\\x\{\w{4,}\}")
 
 
 def expression(draw: random.Random) -> str:
@@ -40,7 +43,7 @@ def expression(draw: random.Random) -> str:
     text = _alternatives(draw, 2)
     at = draw.randint(0, len(text))
     text = text[:at] + draw.choice(ODD) + text[at:] if draw.random() < 0.33 else text
-    return expression(draw) if "(?i" in text and "Ll}" in text else text
+    return expression(draw) if "(?i" in text and DIFFERS_WITHOUT_CASE.search(text) else text
 
 
 def _alternatives(draw: random.Random, depth: int) -> str:

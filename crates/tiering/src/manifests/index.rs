@@ -11,6 +11,9 @@ use super::format::{EntryVersion, MANIFESTS_FOLDER, Manifest, ManifestEntry, Man
 
 /// Listings after which a reader is content, although it has missed a manifest that was replaced.
 const LISTINGS_MAX: u32 = 5;
+/// Manifests that are read at the same time. A broker that starts uploads nothing until it has read
+/// all. Each has up to a sixteenth of a shard's memory for uploads.
+const READS_AT_ONCE: usize = 8;
 
 /// The latest saved list of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -52,8 +55,15 @@ impl ManifestIndex {
             // The operator may have put a damaged manifest back.
             self.damaged.clear();
             let mut is_complete = true;
-            for name in names {
-                is_complete &= self.readable.contains_key(&name) || self.read(store, name).await?;
+            let new = Vec::from_iter(names.into_iter().filter(|name| !self.readable.contains_key(name)));
+            let begin = |&name: &ManifestName| {
+                let store = store.clone();
+                (name, rt::spawn(rt::TaskClass::Compaction, async move { Manifest::read(&store, name).await }))
+            };
+            for part in new.chunks(READS_AT_ONCE) {
+                for (name, task) in Vec::from_iter(part.iter().map(begin)) {
+                    is_complete &= self.add(name, task.await).await?;
+                }
             }
             if is_complete {
                 break;
@@ -73,8 +83,12 @@ impl ManifestIndex {
     }
 
     /// Adds a manifest. Returns false if it has disappeared.
-    async fn read(&mut self, store: &ObjectStore, name: ManifestName) -> Result<bool, ObjectStoreError> {
-        match Manifest::read(store, name).await {
+    async fn add(
+        &mut self,
+        name: ManifestName,
+        read: Result<Manifest, ManifestError>,
+    ) -> Result<bool, ObjectStoreError> {
+        match read {
             Ok(Manifest(entries)) => {
                 let mut summaries = Vec::with_capacity(entries.len());
                 for entry in &entries {
@@ -137,5 +151,32 @@ impl ManifestIndex {
         };
         let all = self.readable.iter();
         all.filter(|(name, entries)| !entries.iter().any(|entry| counts(name, entry))).map(|(name, _)| *name).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use ailurus_rt::sim::{Sim, SimConfig, StoreFaults, with_store};
+
+    use super::*;
+
+    #[test]
+    fn the_latency_of_the_store_is_not_paid_for_each_manifest() {
+        let main = async || {
+            let (count, latency) = (80, Duration::from_millis(100));
+            let names = Vec::from_iter((0..count).map(|id| ManifestName { generation: 0, id: u128::from(id) }));
+            with_store(|store| {
+                store.objects().extend(names.iter().map(|name| (name.to_string(), Manifest::seal(Vec::new()))));
+                store.set_faults(StoreFaults { latency, ..StoreFaults::default() });
+            });
+            let (mut index, begun) = (ManifestIndex::default(), rt::now());
+            index.refresh(&ObjectStore::simulated()).await.unwrap();
+            assert!(begun.elapsed() < count * latency, "{:?} of simulated time", begun.elapsed());
+            assert_eq!(Vec::from_iter(index.names()), names);
+            assert!(index.damaged().is_empty());
+        };
+        Sim::new(1, SimConfig { shards: 1, ..SimConfig::default() }).run(main).finished();
     }
 }

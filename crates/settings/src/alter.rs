@@ -243,10 +243,14 @@ pub fn alter_subscription(
     broker: &BrokerSettings,
 ) -> Result<Texts, AlterError> {
     check_form(changes)?;
-    let mut altered = current.clone();
-    for change in changes {
+    // As in Kafka, all names are checked before any value.
+    let row_of = |change: &Alteration| {
         let unknown = || unknown(&change.name, "subscriptions", registry::subscription_settings());
-        let row = registry::subscription(&change.name).ok_or_else(|| AlterError::InvalidRequest(unknown()))?;
+        registry::subscription(&change.name).ok_or_else(|| AlterError::InvalidRequest(unknown()))
+    };
+    let rows = changes.iter().map(row_of).collect::<Result<Vec<_>, _>>()?;
+    let mut altered = current.clone();
+    for (change, row) in changes.iter().zip(rows) {
         let Some(value) = apply(row, change, || current.get(row.name).cloned())? else {
             altered.remove(row.name);
             continue;

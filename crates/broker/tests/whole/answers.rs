@@ -99,6 +99,8 @@ fn faults_of_settings_and_of_names_are_found_in_kafkas_order() {
         ] {
             assert_eq!(write(broker, TOPIC, name, &retention(value)).await, [expected; 2], "{name} {value:?}");
         }
+        let without_store = vec![("remote.storage.enable".into(), Some("true".into()))];
+        assert_eq!(write(broker, TOPIC, "missing", &without_store).await, [InvalidConfig; 2]);
         broker.create("t", 1, &[]).await;
         for (name, expected) in
             [("t", ErrorCode::TopicAlreadyExists), ("a b", InvalidTopicException), ("u", InvalidConfig)]

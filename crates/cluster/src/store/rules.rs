@@ -70,7 +70,7 @@ pub fn upload_interval(broker: &BrokerConfig) -> Duration {
 ///
 /// # Errors
 /// A sentence for the client.
-pub(crate) fn check(
+pub fn check(
     topic: &str,
     was_tiered: bool,
     config: &TopicConfig,

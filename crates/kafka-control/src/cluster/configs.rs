@@ -6,10 +6,11 @@ use ailurus_cluster::controller::command::{Command, ConfigChange, ConfigRefusal,
 use ailurus_cluster::controller::topics::check_name;
 use ailurus_cluster::metadata::resource_configs::NamedKind;
 use ailurus_cluster::metadata::state::REGISTRY_SETTING;
+use ailurus_cluster::store::rules;
 use ailurus_model::NodeId;
 use ailurus_rt as rt;
 use ailurus_security::acl;
-use ailurus_settings::{AlterOperation, Alteration, BrokerSettings, ConfigEntry, ConfigSynonym, Layer};
+use ailurus_settings::{AlterError, AlterOperation, Alteration, BrokerSettings, ConfigEntry, ConfigSynonym, Layer};
 use ailurus_wire::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use ailurus_wire::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
@@ -392,7 +393,12 @@ fn refusal_without_topic(request: &RequestContext, name: &str, how: &HowToAlter,
         HowToAlter::Incremental(changes) => ailurus_settings::alter_topic(&Default::default(), changes, &layers),
         HowToAlter::Replace(pairs) => ailurus_settings::replace_topic(pairs, &layers),
     };
-    match altered.map_err(|error| errors::of_alteration(&error)) {
+    let checked = altered.and_then(|altered| {
+        let level = request.cluster().state().format_level();
+        rules::check(name, false, &altered.config(&layers), &request.cluster().settings(), level)
+            .map_err(AlterError::InvalidConfig)
+    });
+    match checked.map_err(|error| errors::of_alteration(&error)) {
         Err(refusal) if refusal.0 == ErrorCode::InvalidRequest || check_name(name).is_ok() => refusal,
         _ if name.is_empty() => (ErrorCode::InvalidRequest, missing.1),
         _ => missing,

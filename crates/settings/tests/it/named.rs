@@ -93,6 +93,7 @@ fn subscriptions_are_refused_with_kafkas_codes() {
         ("interval.ms=99", "42 interval.ms must be from 100 to 3600000"),
         ("interval.ms=soon", "40 interval.ms must be a whole number"),
         ("metric=a", "42 metric is not a setting of subscriptions; did you mean metrics?"),
+        ("interval.ms=soon metric=a", "42 metric is not a setting of subscriptions"),
         ("match=client_id", "40 match needs conditions like"),
         ("match=client=a", "40 match names `client`"),
         ("match=client_id=a)(b", "40 match has the invalid expression"),

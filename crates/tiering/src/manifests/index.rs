@@ -12,8 +12,8 @@ use super::format::{EntryVersion, MANIFESTS_FOLDER, Manifest, ManifestEntry, Man
 /// Listings after which a reader is content, although it has missed a manifest that was replaced.
 const LISTINGS_MAX: u32 = 5;
 /// Manifests that are read at the same time. A broker that starts uploads nothing until it has read
-/// all. Each has up to a sixteenth of a shard's memory for uploads.
-const READS_AT_ONCE: usize = 8;
+/// all. The reads reserve no memory, and four full manifests have about the size of one object.
+const READS_AT_ONCE: usize = 4;
 
 /// The latest saved list of a partition.
 #[derive(Clone, Copy, Debug)]

@@ -110,7 +110,7 @@ class Scenario:
         self._move_starts_past(self.starts)
 
     def delete_objects(self) -> None:
-        """Moves the log start behind all objects that exist, which must then disappear."""
+        """Moves the log start past all objects that exist, which must then disappear."""
         self._wait_until_uploaded()
         before, ends = self._objects(), self._offsets(wire.LATEST)
         require(bool(before), "the store has no objects")
@@ -119,7 +119,7 @@ class Scenario:
         self._wait_until_uploaded()
         self._move_starts_past(ends)
         observe.until("the objects of deleted records disappear", lambda: before.isdisjoint(self._objects()))
-        self._check()
+        self._check_uploaded()
 
     def add_replica(self) -> None:
         """Moves a replica of each partition to a new broker, which then leads."""

@@ -73,7 +73,7 @@ def _appends_beside_another_fault(request: Request) -> bool:
 def _crosses_default_lags(request: Request) -> bool:
     def crosses(resource: Message) -> bool:
         lags = {it["name"]: int(it["value"]) for it in resource.get("configs", []) if re.fullmatch(r" *[+-]?\d+ *", it["value"] or "")}
-        return lags.get("log.cleaner.min.compaction.lag.ms", 0) > lags.get("log.cleaner.max.compaction.lag.ms", 2**63)
+        return 1 <= lags.get("log.cleaner.max.compaction.lag.ms", 0) < lags.get("log.cleaner.min.compaction.lag.ms", 0) < 2**63
 
     return any(map(crosses, request.body.get("resources") or []))
 

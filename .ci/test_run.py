@@ -11,12 +11,16 @@ import unittest
 RUN = pathlib.Path(__file__).with_name("run")
 
 
-def result_of(program, seconds):
-    """Runs an overdue suite that is silent for `seconds`, where two seconds of silence are allowed."""
+def result_of(program, seconds, pause=0.5):
+    """Runs an overdue suite that is silent for `seconds`, where two seconds of silence are allowed.
+
+    `pause` is the time between two looks at the suite.
+    """
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder).resolve()
         (root / ".ci").mkdir()
-        (root / ".ci/run").write_text(re.sub(r"(?m)^SILENCE_MAX=.*", "SILENCE_MAX=2", RUN.read_text()))
+        script = RUN.read_text().replace("sleep 0.5", f"sleep {pause}")
+        (root / ".ci/run").write_text(re.sub(r"(?m)^SILENCE_MAX=.*", "SILENCE_MAX=2", script))
         (root / ".ci/choose.py").write_text(f"print('quiet|0|alone|python3 ./{program} --out-dir {root}/target/release')")
         (root / program).write_text(f"import time; time.sleep({seconds})")
         variables = os.environ | {"CARGO_TARGET_DIR": "target"}
@@ -67,3 +71,6 @@ class Silence(unittest.TestCase):
 
     def test_a_silent_compiler_may_finish(self):
         self.assertEqual(result_of("rustc", 4), "passed")
+
+    def test_a_suite_that_has_ended_since_the_last_look_does_not_hang(self):
+        self.assertEqual(result_of("rustc", 0.5, pause=4), "passed")

@@ -34,7 +34,7 @@ FLAGS = _words("(?i) (?-i) (?m) (?s) (?i-s) (?)")
 ODD = _words(r"""( ) [ ] [^ { } , - | \ * + ? {,2} {01} {2,1} {1001} {1,1001} {99999999999} *+ ** && ~~ -- [: :] [:a:] [[:^:]] \1 \8 \18
     \E \Q \Z \C \G \h \e \R \u0061 \x6 \x{} \x{110000} \p \p{ \p{Alpha} \p{IsLatin} \p{lu} \p{^} \pé \é (?x) (?u) (?i-) (?= (?! (?<=
     (?> (?# (?P=n) (?P<> (?P<1> (?<a.b> \b{start}""")
-#: The known differences with `(?i)`. A range from `\x00` is exempt, because RE2/J does not fold all characters.
+#: The known differences with `(?i)`. A range from `\x00` is exempt, because RE2/J skips case folding for the full range.
 DIFFERS_WITHOUT_CASE = re.compile(r"Ll\}|(?<!\\x00)-\\x\{\w{4,}\}")
 
 

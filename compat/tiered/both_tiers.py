@@ -104,8 +104,8 @@ class Scenario:
                     require(is_right and not found.error, f"the search for {timestamp} found {found} instead of offset {first}")
 
     def delete_records(self) -> None:
-        """Moves the log start into an aborted transaction in the store. A rewrite of shared objects
-        may have put all records before it into the same object, so none has to disappear.
+        """Moves the log start into an aborted transaction in the store. No object has to disappear,
+        because a rewrite may have put deleted and retained records into the same object.
         """
         self._move_starts_past(self.starts)
 

@@ -66,9 +66,9 @@ pub use log::aborts::{ABORTS_LISTED_MAX, AbortIndex, AbortedRange, Decided, Unli
 pub use log::epochs::{EpochRow, EpochTable};
 pub use log::frontiers::Frontiers;
 pub use log::{
-    AbortedRuns, Checkpointer, CopiedState, CopyReceiver, CopySource, DamageRepair, FoundByTime, Log, LogHooks,
-    LogRead, LogReader, LogRetention, LogWriter, Lookahead, ProducerSource, SegmentCopy, StateSink, StateSource,
-    TransactionSource,
+    AbortedRuns, Checkpointer, CompactionPause, CopiedState, CopyReceiver, CopySource, DamageRepair, FoundByTime, Log,
+    LogHooks, LogRead, LogReader, LogRetention, LogWriter, Lookahead, ProducerSource, SegmentCopy, StateSink,
+    StateSource, TransactionSource,
 };
 pub use offline::OfflineLog;
 pub use position::{LogPosition, LogStart};

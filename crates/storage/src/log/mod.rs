@@ -52,6 +52,7 @@ pub use copy::source::{CopiedState, CopySource};
 pub use damage::DamageRepair;
 pub use hooks::{LogHooks, ProducerSource, StateSink, StateSource, TransactionSource};
 pub use maintenance::checkpoint::Checkpointer;
+pub use maintenance::compact::CompactionPause;
 pub use maintenance::retention::LogRetention;
 pub use read::batches::{FoundByTime, LogRead, LogReader};
 pub use read::outcomes::{AbortedRuns, Lookahead};

@@ -16,7 +16,27 @@ pub(crate) struct LogCompactor<'a> {
     log: &'a Rc<Log>,
 }
 
+/// No pass of compaction begins in a log while this value exists.
+#[must_use]
+pub struct CompactionPause {
+    log: Rc<Log>,
+}
+
+impl Drop for CompactionPause {
+    fn drop(&mut self) {
+        self.log.maintenance().compaction_pauses.update(|pauses| pauses - 1);
+        // Another replica may be waiting for this pass, and the next pause may begin soon.
+        self.log.compact_soon();
+    }
+}
+
 impl Log {
+    /// Puts compaction off until the result is dropped. A pass that has begun continues.
+    pub fn pause_compaction(self: &Rc<Self>) -> CompactionPause {
+        self.maintenance().compaction_pauses.update(|pauses| pauses + 1);
+        CompactionPause { log: self.clone() }
+    }
+
     /// Returns the operations of the compaction tasks.
     pub(crate) fn compactor(self: &Rc<Self>) -> LogCompactor<'_> {
         LogCompactor { log: self }
@@ -48,7 +68,8 @@ impl LogCompactor<'_> {
     /// [`SegmentError`]. The log is offline if its files are in an uncertain state afterwards.
     pub(crate) async fn compact(self) -> Result<bool, SegmentError> {
         let source = self.log.hooks().producer_source();
-        let Some(source) = source.filter(|_| !self.log.failed()) else { return Ok(false) };
+        let is_paused = self.log.maintenance().compaction_pauses.get() > 0;
+        let Some(source) = source.filter(|_| !self.log.failed() && !is_paused) else { return Ok(false) };
         self.log.checkpointer().checkpoint_closed().await?;
         let Decided { below, aborts } = self.decided();
         let outcomes = LogOutcomes::new(self.log, aborts);

@@ -9,7 +9,7 @@
 //! - `handover`: how a log enters and leaves a shard.
 
 pub(super) mod checkpoint;
-mod compact;
+pub(super) mod compact;
 pub(crate) mod drain;
 mod erase;
 mod handover;

@@ -11,6 +11,8 @@ pub(crate) struct MaintenanceState {
     lock: Rc<Semaphore>,
     is_frozen: Cell<bool>,
     to_compact: Cell<bool>,
+    /// Number of the pauses of compaction that have not ended.
+    pub(super) compaction_pauses: Cell<u32>,
     expired: Cell<Option<Offset>>,
     /// The first offset in an object store, and the one after the last.
     pub(super) uploaded: Cell<(Offset, Offset)>,
@@ -24,6 +26,7 @@ impl MaintenanceState {
             lock: Semaphore::new(1),
             is_frozen: Cell::new(false),
             to_compact: Cell::new(false),
+            compaction_pauses: Cell::new(0),
             expired: Cell::new(None),
             uploaded: Cell::new((Offset::ZERO, Offset::ZERO)),
             released: Cell::new(Offset::ZERO),

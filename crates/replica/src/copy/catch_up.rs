@@ -72,6 +72,7 @@ impl CatchUp<'_> {
     async fn step(&mut self, from: LogPosition) -> Result<bool, CopyError> {
         self.check_leader()?;
         self.replica.log().check_space()?;
+        self.copier.continue_at(from.offset);
         match self.copier.request(from, None).await? {
             PieceResponse::Unavailable(reason) => Err(CopyError::Unavailable(reason)),
             PieceResponse::Deleted { first, log_start, state } => {
@@ -128,7 +129,10 @@ impl CatchUp<'_> {
         }
         self.deliver(append, &piece.frames)?;
         self.copier.note_added(piece);
-        self.appended_end = self.has_entry_before(piece.end).then_some(piece.end);
+        if self.has_entry_before(piece.end) {
+            self.copier.note_installed(piece.end.offset);
+            self.appended_end = Some(piece.end);
+        }
         Ok(())
     }
 
@@ -166,7 +170,7 @@ impl CatchUp<'_> {
     }
 
     /// Lets the log continue at `first`, because the leader has deleted the entries before it.
-    async fn restart(&self, first: LogPosition, log_start: Offset, state: CopiedState) -> Result<(), CopyError> {
+    async fn restart(&mut self, first: LogPosition, log_start: Offset, state: CopiedState) -> Result<(), CopyError> {
         rt::rare!("replica: a follower's log starts in the middle");
         let log = self.replica.log();
         self.install(first, async { log.copy_receiver().restart_at(first, state).await.map(|()| true) }).await?;
@@ -177,7 +181,7 @@ impl CatchUp<'_> {
     /// Makes the log reach `end`. Awaits `change`, which replaces the tail, unless the log already
     /// has the entry there: the entries after that one may count towards a majority (S3).
     async fn install(
-        &self,
+        &mut self,
         end: LogPosition,
         change: impl Future<Output = Result<bool, StorageError>>,
     ) -> Result<(), CopyError> {
@@ -191,6 +195,7 @@ impl CatchUp<'_> {
             if !changed? {
                 return Err(CopyError::Outdated);
             }
+            self.copier.note_installed(end.offset);
         }
         self.confirm(end)
     }

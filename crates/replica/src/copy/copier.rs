@@ -113,11 +113,26 @@ pub(crate) struct SegmentCopier<'a> {
     /// The records before the next piece contain no value that a tombstone before this offset
     /// deletes.
     compacted_below: Offset,
+    /// The offset up to which the source's entries have become a part of the log.
+    installed_end: Offset,
 }
 
 impl<'a> SegmentCopier<'a> {
     pub(crate) fn new(replica: &'a Replica, source: ReplicaId, throttle: &'a CopyThrottle) -> Self {
-        SegmentCopier { replica, source, throttle, compacted_below: Offset::ZERO }
+        SegmentCopier { replica, source, throttle, compacted_below: Offset::ZERO, installed_end: Offset::ZERO }
+    }
+
+    /// Prepares for pieces that follow the log's records before `from`. Those that did not come
+    /// from the source, such as entries of the log's own tail, may have any deleted value.
+    pub(super) fn continue_at(&mut self, from: Offset) {
+        if from > self.installed_end {
+            self.compacted_below = Offset::ZERO;
+        }
+    }
+
+    /// Records that the pieces before `end` have become a part of the log.
+    pub(super) fn note_installed(&mut self, end: Offset) {
+        self.installed_end = end;
     }
 
     /// Requests the piece that begins at `from`.
@@ -177,9 +192,13 @@ impl<'a> SegmentCopier<'a> {
     /// Replaces all segments that begin before `end` by the source's entries, oldest first.
     pub(super) async fn refill(&mut self, end: Offset) -> Result<(), CopyError> {
         rt::rare!("replica: a log is copied again because tombstones were removed");
+        // Each replaced segment makes all later ones dirty. A pass after each of them would rewrite
+        // the rest of the log, and with it the segment that is being copied.
+        let _pause = self.replica.log().pause_compaction();
         let mut next = self.replica.log_start();
         while next < end {
             next = self.replace(next, false).await?;
+            self.note_installed(next);
         }
         Ok(())
     }
@@ -187,8 +206,8 @@ impl<'a> SegmentCopier<'a> {
     /// Replaces the segment that holds the offset `at`, and returns the offset at its end. With
     /// `keeps_readable`, only the pieces that cannot be read here are requested.
     pub(super) async fn replace(&mut self, at: Offset, keeps_readable: bool) -> Result<Offset, CopyError> {
-        // Each replaced segment makes this log dirty, so compaction often rewrites the next one
-        // during its copy. A refill that began again for this reason would never end.
+        // A pass of compaction or an erasure may rewrite the segment during its copy. A refill does
+        // not begin again for this reason.
         loop {
             if let Some(end) = self.try_replace(at, keeps_readable).await? {
                 return Ok(end);

@@ -136,8 +136,39 @@ fn a_power_cut_and_a_new_leader_during_a_copy_bring_no_key_back() {
     }
 }
 
+/// The follower has a value that it does not know to be committed, and that the refill leaves alone.
 #[test]
-fn a_slow_refill_ends_although_the_follower_compacts() {
+fn an_entry_that_is_committed_after_a_refill_brings_no_key_back() {
+    let mut setup = Setup::new(Net::ByHand).compacted(100);
+    setup.replica.copy_bytes_per_second = 2000;
+    let mut cluster = Cluster::new(1, setup);
+    cluster.produce(0, (0..14).map(Batch::plain));
+    cluster.run_for(SECOND);
+    let records = [30, 31].map(|key| Record { key, value: Some(key) }).into();
+    cluster.append(0, 0, &Batch { records, ..Batch::plain(0) });
+    while cluster.replica(2, 0).next_offset().0 < 16 {
+        cluster.run_for(MS / 20);
+    }
+    cluster.isolate(2);
+    let filler = || (0..60).map(|value| Batch::keyed(20, Some(value)));
+    let larger_than_a_piece = Batch { value_bytes: 1200, ..Batch::plain(33) };
+    cluster.produce(0, [Batch::plain(32), larger_than_a_piece, Batch::keyed(30, None)].into_iter().chain(filler()));
+    cluster.run_for(SECOND);
+    // The second pass of compaction removes the tombstone.
+    cluster.produce(0, filler());
+    cluster.run_for(SECOND);
+    assert_eq!(cluster.replica(2, 0).committed_end().0, 14);
+
+    cluster.heal();
+    cluster.until(|cluster| cluster.has_reached("a log is copied again because tombstones were removed"));
+    // Without the old value of this key, the next piece ends with the follower's own entry.
+    cluster.produce(0, [Batch::plain(32)].into_iter().chain(filler()));
+    cluster.until_caught_up(0);
+    assert!(table(&cluster.content(2, 0).records).into_keys().eq((0..14).chain([20, 31, 32, 33])));
+}
+
+#[test]
+fn a_slow_refill_copies_each_segment_once_and_compaction_follows() {
     let mut setup = Setup::new(Net::ByHand).compacted(100);
     setup.replica.copy_bytes_per_second = 8000;
     let mut cluster = Cluster::new(1, setup);
@@ -149,6 +180,11 @@ fn a_slow_refill_ends_although_the_follower_compacts() {
     cluster.start(2);
     cluster.until_caught_up(0);
     assert!(table(&cluster.content(2, 0).records).into_keys().eq(10..80));
+    // With its batch and its frame, a record takes about 300 bytes.
+    let (copied, records) = (cluster.shard(2, 0).host.copied_bytes(), cluster.content(0, 0).records.len() as u64);
+    assert!(copied < 400 * records, "{copied} bytes for {records} records");
+    cluster.produce(0, (0..60).map(|value| Batch::keyed(20, Some(value))));
+    cluster.until(|cluster| cluster.content(2, 0).records.len() < 100);
 }
 
 #[test]

@@ -380,8 +380,13 @@ impl Log {
     /// Answers Kafka's OffsetForLeaderEpoch, see [`crate::EpochTable::end_offset_for`].
     pub fn epoch_end(&self, term: Term) -> Option<(Term, Offset)> {
         let state = self.state.borrow();
+        let start = state.start();
+        if state.epochs.latest().is_none() {
+            // A truncation at the log start has removed the last row, or there never was an entry.
+            return (start.index > Index::ZERO && term <= start.term).then_some((term, start.offset));
+        }
         // Terms that ended before the log start are not reported to clients.
-        state.epochs.end_offset_since(state.start().index, term, state.start().offset, state.end_offset)
+        state.epochs.end_offset_since(start.index, term, start.offset, state.end_offset)
     }
 
     /// Calls `visit` with each entry of the tail after the index `after`, and with the position

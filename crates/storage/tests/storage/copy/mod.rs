@@ -12,7 +12,7 @@ use ailurus_rt::sim::disk::DiskFaults;
 use ailurus_rt::sim::{Outcome, Sim, SimConfig, seeds, with_disk};
 use ailurus_storage::segment::{FrameBody, SegmentFrame};
 use ailurus_storage::{
-    Log, LogConfig, LogPosition, LogReadError, SegmentCopy, SegmentError, SegmentPiece, Storage, StorageError,
+    Log, LogConfig, LogEntry, LogPosition, LogReadError, SegmentCopy, SegmentError, SegmentPiece, Storage, StorageError,
 };
 
 mod history;
@@ -417,5 +417,26 @@ fn a_replacement_can_be_cancelled_at_any_time() {
         }
         rest().await;
         assert!(files("tmp").is_empty() && files("copied").is_empty());
+    });
+}
+
+#[test]
+fn an_empty_log_knows_its_last_epoch_after_a_truncation() {
+    with_log(1, false, async |storage, log, history| {
+        assert_eq!(log.epoch_end(Term(0)), None);
+        let follows_batch = |place: &usize| matches!(history.frames[*place - 1].body, FrameBody::Batch(_));
+        let end = (10..120).find(follows_batch).expect("most entries are batches");
+        let LogPosition { index, offset, term } = history.at[end];
+        history.commit(&storage, &log, 0..end).await;
+        rest().await;
+        let next_term = Term(term.0 + 1);
+        let deposed = LogEntry::Control { payload: vec![1].into() };
+        log.writer().append(next_term, deposed).expect("it is taken");
+        log.writer().set_log_start(history.at[end]).await.expect("the records are committed");
+        log.writer().truncate_suffix(index).await.expect("the entry is not committed");
+        for known in [Term(term.0 - 1), term] {
+            assert_eq!(log.epoch_end(known), Some((known, offset)));
+        }
+        assert_eq!(log.epoch_end(next_term), None);
     });
 }

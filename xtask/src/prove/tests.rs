@@ -186,6 +186,7 @@ fn summaries_have_the_results_of_each_kind_of_test() {
         ("test result: ok. 3 passed;\n8 rare paths, all reached\n", Ok("8 rare paths, all reached")),
         ("raft result: 5 steps\ntest a ... raft result: 3 bugs\n", Ok("5 steps; 3 bugs")),
         ("stat::number_of_executed_units: 5\nstat::number_of_executed_units: 6\n", Ok("11 executions, no finding")),
+        ("$ mvn -q -B\n\x1b[0m\x1b[0ma ok, 6 s\n1 passed, 0 failed\n", Ok("a ok, 6 s")),
         (
             "a ok, 6 s\n  9 kills\nb ok, 7 s: 70 tests\n2 passed, 0 failed\n",
             Ok("a ok, 6 s; 9 kills; b ok, 7 s: 70 tests"),

@@ -22,12 +22,13 @@ use crate::log::epochs::EpochTable;
 use crate::logs::ShardLogs;
 use crate::offline::OfflineLog;
 use crate::recovery::checkpoint::{Checkpoint, CheckpointFile};
-use crate::recovery::collect::{EndedLog, Journaled, RecoveredLog, RecoveredLogs};
+use crate::recovery::collect::{EndedLog, RecoveredLog, RecoveredLogs};
 use crate::segment::{CacheStats, DamagedRange, SegmentCheckpoint, SegmentSet, SegmentShard};
 use crate::shared::{DrainCounts, SharedStorage};
 use crate::spill::{FoundExtents, SpillFiles};
+use crate::tasks::eraser::{self, InheritedJournal};
 use crate::tasks::scrubber::{ScrubCounts, Scrubber};
-use crate::tasks::{drain, eraser, gather, housekeeping, round, sweeper};
+use crate::tasks::{drain, gather, housekeeping, round, sweeper};
 use crate::{Log, LogStart, StorageError};
 
 /// Maximum time that a shutdown waits for the last flush while the drain task still runs.
@@ -47,8 +48,8 @@ pub struct ScannedJournal {
     storage: Rc<Storage>,
     logs: RecoveredLogs,
     extents: HashMap<ReplicaId, FoundExtents>,
-    /// The records in the journal; `None` if the journal is new.
-    journaled: Option<Vec<Journaled>>,
+    /// `None` if the journal is new.
+    inherited: Option<InheritedJournal>,
     writer: CommitWriter,
 }
 
@@ -69,7 +70,7 @@ impl ScannedJournal {
     ) -> rt::BorrowingFuture<'_, Result<Rc<Storage>, StorageError>> {
         Box::pin(async move {
             self.storage.open_logs(self.logs, self.extents, outdated).await?;
-            self.storage.start(self.writer, self.journaled);
+            self.storage.start(self.writer, self.inherited);
             if !outdated.is_empty() {
                 self.storage.flush_all().await;
             }
@@ -140,7 +141,8 @@ impl Storage {
             let dir = datadir::journal_dir(&config.dir, shard.0);
             let RecoveredJournal { scanned, journaled, logs } =
                 datadir::recover_journal(&config, &dir, layout.salt).await?;
-            let journaled = (!scanned.files.remnants().is_empty()).then_some(journaled);
+            let inherited = (!scanned.files.remnants().is_empty())
+                .then_some(InheritedJournal { journaled, has_soiled_padding: scanned.has_soiled_padding });
             tracing::debug!(
                 shard = shard.0,
                 commits = scanned.last,
@@ -164,7 +166,7 @@ impl Storage {
                 writer: RefCell::new(None),
                 tasks: RefCell::default(),
             });
-            Ok(ScannedJournal { storage, logs, extents, journaled, writer })
+            Ok(ScannedJournal { storage, logs, extents, inherited, writer })
         })
     }
 
@@ -242,8 +244,8 @@ impl Storage {
         datadir::log_dir(&self.shared.config.dir, found.checkpoint.topic, found.replica)
     }
 
-    fn start(self: &Rc<Self>, writer: CommitWriter, journaled: Option<Vec<Journaled>>) {
-        if journaled.is_some() {
+    fn start(self: &Rc<Self>, writer: CommitWriter, inherited: Option<InheritedJournal>) {
+        if inherited.is_some() {
             self.shared.clean_soon();
         }
         let journal = &self.shared.journal;
@@ -260,7 +262,7 @@ impl Storage {
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), true)),
             rt::spawn(rt::TaskClass::Compaction, housekeeping::compact_at_once(self.logs.clone(), false)),
             rt::spawn(rt::TaskClass::Compaction, eraser::erase_in_logs(self.logs.clone())),
-            rt::spawn(rt::TaskClass::Compaction, eraser::erase_in_journal(self.logs.clone(), journaled)),
+            rt::spawn(rt::TaskClass::Compaction, eraser::erase_in_journal(self.logs.clone(), inherited)),
             rt::spawn(rt::TaskClass::Recovery, self.scrubber.clone().run(self.logs.clone())),
         ];
     }

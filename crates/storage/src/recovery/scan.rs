@@ -19,7 +19,7 @@ use crate::StorageError;
 use crate::config::StorageConfig;
 use crate::journal::files::{JournalFile, JournalFiles, LiveFile, file_name, file_number, kept_number};
 use crate::journal::format::{
-    BLOCK, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, WRITTEN_VERSION_MIN, check,
+    BLOCK, COMMIT_HEAD_LEN, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, WRITTEN_VERSION_MIN, check,
 };
 use crate::journal::remnants::Remnants;
 use crate::spill::spill_number;
@@ -37,6 +37,9 @@ pub(crate) struct Scanned {
     pub(crate) clean: bool,
     /// The last commit, if it is provisional and no later block proves that it was durable.
     pub(crate) in_doubt: Option<ProvisionalCommit>,
+    /// Whether old content of a file is left in the padding of a valid commit. A power cut can
+    /// spare the sectors with the entries, and lose the zeros after them.
+    pub(crate) has_soiled_padding: bool,
 }
 
 /// A commit that was written before its referenced batches were flushed; see
@@ -108,7 +111,8 @@ pub(crate) async fn scan(
     let last = chain.expected - 1;
     let clean = chain.last.is_some_and(|(head, _)| head.flags.clean);
     let in_doubt = chain.in_doubt(&kept).filter(|_| !rt::planted!("trust a provisional commit without a check"));
-    Ok(Scanned { files: JournalFiles::new(kept, spares, files.next_file), last, clean, in_doubt })
+    let (files, has_soiled_padding) = (JournalFiles::new(kept, spares, files.next_file), chain.has_soiled_padding);
+    Ok(Scanned { files, last, clean, in_doubt, has_soiled_padding })
 }
 
 /// Flushes a recovered file: its content may be only in a cache, which a power failure would lose
@@ -208,11 +212,13 @@ struct Chain {
     last: Option<(CommitHead, u64)>,
     /// The number of a commit that counts as unreadable.
     torn: Option<u64>,
+    /// See [`Scanned::has_soiled_padding`].
+    has_soiled_padding: bool,
 }
 
 impl Chain {
     fn new(salt: u64, expected: u64, torn: Option<u64>) -> Self {
-        Chain { salt, expected, flushed: 0, last: None, torn }
+        Chain { salt, expected, flushed: 0, last: None, torn, has_soiled_padding: false }
     }
 
     /// Returns the last commit in `files` if only its referenced batches can tell whether it is
@@ -258,6 +264,8 @@ impl Chain {
             }
             let Some(entries) = check(&head, bytes, self.salt) else { break };
             entries.iter().for_each(|(entry, payload)| visit(entry, payload));
+            let padding = &bytes[COMMIT_HEAD_LEN + head.length as usize..];
+            self.has_soiled_padding |= *padding != [0; BLOCK][..padding.len()];
             self.flushed = self.flushed.max(head.flushed);
             self.expected += 1;
             self.last = Some((head, at));

@@ -38,6 +38,14 @@ const RETRY_FACTOR: u32 = 2;
 /// by this number, so that many logs share the next one.
 const PAUSE_SHARE: u32 = 8;
 
+/// What a start has found in the journal of an earlier process.
+pub(crate) struct InheritedJournal {
+    /// The records of each log.
+    pub(crate) journaled: Vec<Journaled>,
+    /// Whether a commit ends with old content of its file, which may be any record.
+    pub(crate) has_soiled_padding: bool,
+}
+
 /// Takes the first step for all logs of the shard, until the task is dropped.
 pub(crate) async fn erase_in_logs(logs: Rc<ShardLogs>) {
     let shared = logs.shared().clone();
@@ -65,15 +73,14 @@ pub(crate) async fn erase_in_logs(logs: Rc<ShardLogs>) {
     }
 }
 
-/// Takes the second step, until the task is dropped. `journaled` has the records that the start
-/// found in the journal, unless the journal is new.
-pub(crate) async fn erase_in_journal(logs: Rc<ShardLogs>, journaled: Option<Vec<Journaled>>) {
+/// Takes the second step, until the task is dropped. `inherited` is `None` if the journal is new.
+pub(crate) async fn erase_in_journal(logs: Rc<ShardLogs>, inherited: Option<InheritedJournal>) {
     let shared = logs.shared().clone();
-    if let Some(journaled) = journaled {
+    if let Some(InheritedJournal { journaled, has_soiled_padding }) = inherited {
         let first_new = shared.journal.next_commit_number();
         rt::sleep(shared.config.erase_within_min).await;
         // Remnants of unknown age count as those of commit 0.
-        let commit = if has_deleted(&logs, journaled).await { first_new } else { 1 };
+        let commit = if has_soiled_padding || has_deleted(&logs, journaled).await { first_new } else { 1 };
         shared.erasures.of_journal(commit, Duration::ZERO);
     }
     let mut is_reported = false;

@@ -167,6 +167,28 @@ fn a_broker_that_restarts_all_the_time_erases_and_comes_to_rest() {
     }
 }
 
+/// A power cut can leave a commit complete although the sectors of its padding were not written.
+#[test]
+fn a_start_erases_old_content_in_the_padding_of_a_commit() {
+    let mut sim = sim(1, DiskFaults::default());
+    sim.run(|| async {
+        let (_dir, storage, _) = open_with(config()).await.expect("it opens");
+        write(&create(&storage, 1, LogConfig::keeping()).await, 0..1).await;
+    })
+    .finished();
+    sim.run(|| async {
+        let path = PathBuf::from("/data/journal/0/0000000001.journal");
+        let mut bytes = rt::fs::read(&path).await.expect("it is there").to_vec();
+        let end = bytes.iter().rposition(|byte| *byte != 0).expect("it has commits").next_multiple_of(4096);
+        bytes[end - 11..end].copy_from_slice(b"secret 0007");
+        rt::fs::write(&path, &bytes).await.expect("it is written");
+        let _opened = open_with(config()).await.expect("it opens");
+        rt::sleep(3 * SECOND).await;
+        assert_eq!(on_disk().await, [0]);
+    })
+    .finished();
+}
+
 #[test]
 fn records_leave_the_journal_of_a_shard_that_had_the_log_before() {
     run(|| async {

@@ -10,7 +10,7 @@ pub(super) fn judge(code: Option<i32>, output: &str) -> Result<String, String> {
     match code {
         // `cargo test` succeeds if its filter matches no test.
         Some(0) if passed_tests(output) == Some(0) => Err("no test has run".to_owned()),
-        // Maven resets the colours even in batch mode, and ends no line after that.
+        // Maven prints a colour reset without a newline, even in batch mode.
         Some(0) => Ok(summary(&output.replace("\x1b[0m", ""))),
         Some(TIMED_OUT) => Err("the time limit was reached".to_owned()),
         Some(code) => Err(format!("exit code {code}")),

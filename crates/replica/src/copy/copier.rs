@@ -122,8 +122,8 @@ impl<'a> SegmentCopier<'a> {
         SegmentCopier { replica, source, throttle, compacted_below: Offset::ZERO, installed_end: Offset::ZERO }
     }
 
-    /// Prepares for pieces that follow the log's records before `from`. Those that did not come
-    /// from the source, such as entries of the log's own tail, may have any deleted value.
+    /// Resets `compacted_below` if the log has records before `from` that did not come from the
+    /// source, such as entries of its own tail. These records may contain any deleted value.
     pub(super) fn continue_at(&mut self, from: Offset) {
         if from > self.installed_end {
             self.compacted_below = Offset::ZERO;

@@ -170,8 +170,8 @@ pub(crate) async fn compact(logs: Rc<ShardLogs>) {
 
 /// Compacts logs at once instead of in the next round. With `loaded_whole` these are the logs that
 /// a coordinator loads completely: they must stay small, so that loading is fast. Otherwise these
-/// are the logs whose segments have just been closed because of their age. Each kind has its own
-/// task, so that a coordinator's log does not wait for a large topic.
+/// are the logs whose segments have just been closed because of their age, or whose pause has
+/// ended. Each kind has its own task, so that a coordinator's log does not wait for a large topic.
 pub(crate) async fn compact_at_once(logs: Rc<ShardLogs>, loaded_whole: bool) {
     let shared = logs.shared().clone();
     loop {

@@ -16,7 +16,7 @@ pub(crate) struct LogCompactor<'a> {
     log: &'a Rc<Log>,
 }
 
-/// No pass of compaction begins in a log while this value exists.
+/// Puts the compaction of a log off while it exists.
 #[must_use]
 pub struct CompactionPause {
     log: Rc<Log>,
@@ -25,13 +25,15 @@ pub struct CompactionPause {
 impl Drop for CompactionPause {
     fn drop(&mut self) {
         self.log.maintenance().compaction_pauses.update(|pauses| pauses - 1);
-        // Another replica may be waiting for this pass, and the next pause may begin soon.
+        // Another replica may be waiting until this log is compacted, and the next pause may begin
+        // soon.
         self.log.compact_soon();
     }
 }
 
 impl Log {
-    /// Puts compaction off until the result is dropped. A pass that has begun continues.
+    /// Puts compaction off until the result is dropped. A pass that has begun or waits for its
+    /// turn continues.
     pub fn pause_compaction(self: &Rc<Self>) -> CompactionPause {
         self.maintenance().compaction_pauses.update(|pauses| pauses + 1);
         CompactionPause { log: self.clone() }

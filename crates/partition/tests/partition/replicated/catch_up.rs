@@ -136,7 +136,7 @@ fn a_power_cut_and_a_new_leader_during_a_copy_bring_no_key_back() {
     }
 }
 
-/// The follower has a value that it does not know to be committed, and that the refill leaves alone.
+/// The follower has a value that it does not know to be committed. The refill leaves it alone.
 #[test]
 fn an_entry_that_is_committed_after_a_refill_brings_no_key_back() {
     let mut setup = Setup::new(Net::ByHand).compacted(100);

@@ -331,6 +331,9 @@ async fn contents(log: &Rc<Log>) -> Vec<Bytes> {
 
 async fn check_recovered(logs: &[Rc<Log>], world: &World) {
     let mut lost_bytes = 0;
+    // Retention may move a start while the logs are read, and that is not durable at once.
+    let recovered_starts: BTreeMap<u64, LogStart> =
+        logs.iter().map(|log| (log.id().replica.0, log.log_start())).collect();
     let replicas: Vec<u64> = world.borrow().keys().copied().collect();
     for replica in replicas {
         let Some(log) = logs.iter().find(|log| log.id().replica.0 == replica) else {
@@ -375,7 +378,8 @@ async fn check_recovered(logs: &[Rc<Log>], world: &World) {
             }
         }
         assert_eq!(log.frontiers().durable, last, "what recovery gives is flushed");
-        *model = Model { base: state, durable: true, removing: model.removing, ..Model::default() };
+        let base = State { start: recovered_starts[&replica], ..state };
+        *model = Model { base, durable: true, removing: model.removing, ..Model::default() };
     }
     assert!(lost_bytes <= WRITE_CACHING_BYTES_MAX, "{lost_bytes} bytes were acknowledged from memory and are gone");
     for log in logs {

@@ -38,7 +38,7 @@ const RETRY_FACTOR: u32 = 2;
 /// by this number, so that many logs share the next one.
 const PAUSE_SHARE: u32 = 8;
 
-/// What a start has found in the journal of an earlier process.
+/// The facts about an earlier process's journal that decide whether a start erases it.
 pub(crate) struct InheritedJournal {
     /// The records of each log.
     pub(crate) journaled: Vec<Journaled>,

@@ -16,7 +16,7 @@ pub(crate) struct LogCompactor<'a> {
     log: &'a Rc<Log>,
 }
 
-/// Puts the compaction of a log off while it exists.
+/// A guard that pauses the compaction of a log until the guard is dropped.
 #[must_use]
 pub struct CompactionPause {
     log: Rc<Log>,

@@ -18,6 +18,7 @@ use crate::sim::machine::{MachineConfig, SimMachine};
 use crate::sim::machine_id::MachineId;
 use crate::sim::network::{NetworkFaults, SimNetwork};
 use crate::sim::process::{Life, Process, ProcessHandle, Seat};
+use crate::sim::seeds::{variant, varied};
 use crate::sim::shared::{ProcessShard, SharedWorld, TimedEvent};
 use crate::sim::store::SimStore;
 use crate::task::boxed::LocalBoxFuture;
@@ -109,7 +110,7 @@ impl Drop for World {
     /// reproduce the failure.
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("the simulated world had seed {}", self.seed);
+            eprintln!("the simulated world had seed {} in variant {}", varied(self.seed), variant());
             // After a panic, the state of the shards cannot be dropped in a defined order.
             std::mem::forget(std::mem::take(&mut self.nodes));
             return;
@@ -132,8 +133,9 @@ fn write_reached(ledger: &Path, reached: &BTreeMap<&'static str, u64>) -> io::Re
 }
 
 impl World {
-    /// Creates a world without machines.
+    /// Creates a world without machines. `AILURUS_SIM_VARIANT` selects another run of the seed.
     pub fn new(seed: u64, config: WorldConfig) -> World {
+        let seed = varied(seed);
         World {
             seed,
             shared: SharedWorld::new(seed, START_NS, config.network.clone()),

@@ -57,6 +57,27 @@ fn a_seed_repeats_and_another_differs() {
 }
 
 #[test]
+fn a_variant_repeats_and_another_differs() {
+    const CHILD: &str = "RT_TEST_PRINTS_TRACE";
+    let mut sim = Sim::new(1, shards(3));
+    sim.run(a_bit_of_everything).finished();
+    if std::env::var_os(CHILD).is_some() {
+        return eprintln!("{}", sim.trace_hash());
+    }
+    // The variable applies to a whole process.
+    let trace = |variant: Option<&str>| {
+        let mut child = std::process::Command::new(std::env::current_exe().expect("this program"));
+        child.args(["a_variant_repeats_and_another_differs", "--nocapture"]).env(CHILD, "1");
+        child.env_remove("AILURUS_SIM_VARIANT").envs(variant.map(|number| ("AILURUS_SIM_VARIANT", number)));
+        let output = child.output().expect("the program starts");
+        String::from_utf8_lossy(&output.stderr).trim().parse::<u64>().expect("a hash")
+    };
+    let [default, zero, one, again, two] = [None, Some("0"), Some("1"), Some("1"), Some("2")].map(trace);
+    assert_eq!((default, one), (zero, again));
+    assert!(zero != one && one != two && two != zero);
+}
+
+#[test]
 fn calls_between_two_shards_start_in_order() {
     for seed in seeds(FEW) {
         let order = Sim::new(seed, SimConfig { lane_credits: 2, ..shards(2) })

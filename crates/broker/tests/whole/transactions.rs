@@ -313,19 +313,30 @@ fn a_commit_from_before_the_return_of_a_coordinator_counts_only_if_it_is_repeate
     });
 }
 
+/// Returns two clients that have connected one after the other, in the same millisecond.
+async fn connect_in_one_millisecond() -> [Client; 2] {
+    const NANOS_PER_MS: u64 = 1_000_000;
+    // The time that two connections take depends on the seed.
+    for _ in 0..10 {
+        let clients = [(); 2].map(|()| Client::new(ClientConfig::default()));
+        rt::sleep(Duration::from_nanos(NANOS_PER_MS - rt::now().as_nanos() % NANOS_PER_MS)).await;
+        let millisecond = rt::now().as_nanos() / NANOS_PER_MS;
+        for client in &clients {
+            client.call(Target::Any, &ApiVersionsRequest::default()).await.unwrap();
+        }
+        if rt::now().as_nanos() / NANOS_PER_MS == millisecond {
+            return clients;
+        }
+    }
+    panic!("no two connections were opened in one millisecond");
+}
+
 #[test]
 fn connections_of_the_same_millisecond_have_an_order() {
-    const NANOS_PER_MS: u64 = 1_000_000;
     let network = NetworkFaults { latency: Duration::from_micros(10), ..NetworkFaults::default() };
     for_seeds(SimConfig { network, ..SimConfig::default() }, SETTINGS, async |broker| {
         let (to, producer) = (To::One(broker), To::One(broker).start().await);
-        let [old, new] = [(); 2].map(|()| Client::new(ClientConfig::default()));
-        rt::sleep(Duration::from_nanos(NANOS_PER_MS - rt::now().as_nanos() % NANOS_PER_MS)).await;
-        let millisecond = rt::now().as_nanos() / NANOS_PER_MS;
-        for client in [&old, &new] {
-            client.call(Target::Any, &ApiVersionsRequest::default()).await.unwrap();
-        }
-        assert_eq!(rt::now().as_nanos() / NANOS_PER_MS, millisecond, "both connections were opened in one millisecond");
+        let [old, new] = connect_in_one_millisecond().await;
         new.call_in(Target::Any, 0..=0, &add(producer, &["t"])).await.unwrap();
         assert!(old.call_in(Target::Any, 1..=1, &end(producer, true)).await.is_err(), "the connection is closed");
         to.until_state("Ongoing").await;

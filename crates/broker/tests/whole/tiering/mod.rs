@@ -60,6 +60,11 @@ fn with_broker(test: impl AsyncFn(Broker) + Copy + 'static) {
     (0..2).for_each(|seed| with_seed(seed, test));
 }
 
+/// Like [`with_broker`], with further settings.
+fn with_broker_and(settings: Settings, test: impl AsyncFn(Broker) + Copy + 'static) {
+    (0..2).for_each(|seed| drop(restore::live(seed, settings, &Default::default(), test)));
+}
+
 /// Like [`with_broker`], for a test that takes long.
 fn with_one_broker(test: impl AsyncFn(Broker) + Copy + 'static) {
     with_seed(1, test);
@@ -386,7 +391,8 @@ fn a_slow_store_delays_no_local_records_of_the_same_fetch() {
 
 #[test]
 fn one_fetch_reads_each_partition_with_one_request_and_keeps_its_limit() {
-    with_broker(async |broker| {
+    // A sweep would read manifests meanwhile.
+    with_broker_and(restore::NO_SWEEPS, async |broker| {
         broker.create("t", 6, TIERED).await;
         for partition in (0..6).rev() {
             broker.produce("t", partition, &[(None, &[7; 200])]).await;

@@ -112,6 +112,9 @@ fn producers_arrive_with_the_segments() {
 fn across_gaps_and_from_the_beginning_only_if_tombstones_were_removed() {
     for (retention_ms, is_refilled) in [(3_600_000, false), (100, true)] {
         let mut cluster = missing(1, Setup::new(Net::ByHand).compacted(retention_ms), deletions());
+        // Tombstones expire in a later pass of compaction, which needs another closed segment.
+        cluster.produce(0, (0..20).map(|value| Batch::keyed(20, Some(value))));
+        cluster.run_for(SECOND);
         assert!(cluster.content(0, 0).records.len() < 45);
         cluster.start(2);
         cluster.transfer(0, 2);

@@ -45,10 +45,16 @@ fn quiescent_logs_keep_their_leaders_and_take_records() {
 fn a_quiescent_leader_that_is_cut_off_in_either_direction_is_replaced() {
     for cuts in [[(0, 1), (0, 2)], [(1, 0), (2, 0)]] {
         let mut cluster = quiescent();
+        let terms = Vec::from_iter((0..LOGS).map(|log| cluster.replica(0, log).term()));
         cuts.into_iter().for_each(|(from, to)| cluster.cut(from, to));
         cluster.run_for(1400 * MS);
         assert!((0..LOGS).all(|log| cluster.replica(0, log).role() == ReplicaRole::Follower));
         cluster.run_for(2500 * MS);
+        assert!((0..LOGS).all(|log| cluster.replica(1, log).term() > terms[log]), "each log has had an election");
+        if (0..LOGS).filter(|log| cluster.leader(*log).is_none()).count() == 1 {
+            // A split vote is rare, and costs another election timeout.
+            cluster.run_for(2500 * MS);
+        }
         assert!((0..LOGS).all(|log| cluster.leader(log).is_some()));
     }
 }

@@ -30,6 +30,11 @@ fn damage_that_a_reader_finds_is_repaired() {
         // The last block of a growing segment is read from memory until the next start.
         cluster.restart(node);
         cluster.transfer(0, 0);
+        // The drain of an election's entry writes that block again, which would undo the damage.
+        cluster.until(|cluster| {
+            let replica = cluster.replica(node, 0);
+            replica.log().drained().index > replica.log().frontiers().appended
+        });
         damage(&mut cluster, node, segment, 600);
         assert!(is_damaged(&mut cluster, node));
         cluster.until(|cluster| cluster.has_reached("damaged records are replaced"));

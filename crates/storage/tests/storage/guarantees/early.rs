@@ -61,7 +61,9 @@ fn a_simulation_journals_recovered_batches_alike_wherever_they_are_allocated() {
 
 pub(super) async fn segment_path() -> PathBuf {
     let dir = PathBuf::from(format!("/data/topics/{}/1-1", TopicId(7)));
-    let names = rt::fs::read_dir(&dir).await.expect("it is there");
+    let mut names = rt::fs::read_dir(&dir).await.expect("it is there");
+    // A crash may bring this file back. The next start removes it again.
+    names.retain(|entry| entry.name != "checkpoint");
     assert_eq!(names.len(), 1, "the log has one segment");
     dir.join(&names[0].name)
 }

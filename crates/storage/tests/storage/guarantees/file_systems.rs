@@ -163,8 +163,10 @@ fn a_flush_without_space_ends_with_a_full_disk() {
     for (is_of_journal, honour_flush_all) in [(true, true), (false, true), (false, false)] {
         let mut sim = sim(1, DiskFaults { flushes_lack_space: true, honour_flush_all, ..DiskFaults::default() });
         let outcome = sim.run(move || async move {
-            // A spill file whose flush fails is simply not used.
-            let (_dir, storage, _) = open_with(StorageConfig { spill_bytes_max: 0, ..tiny() }).await.expect("it opens");
+            // A spill file or a spare journal file whose flush fails is simply not used, so neither
+            // may be written during the failure.
+            let config = StorageConfig { spill_bytes_max: 0, journal_first_file_bytes: 32 << 10, ..tiny() };
+            let (_dir, storage, _) = open_with(config).await.expect("it opens");
             write_twenty_logs(&storage).await;
             rt::sleep(Duration::from_millis(20)).await;
             rt::sim::with_disk(|disk| disk.fail_nth(DiskOp::Flush, 0));

@@ -41,8 +41,8 @@ fn at_the_second_level_the_segments_are_flushed_first() {
 
 /// Returns a machine that has lost its power at the time `idle` after a commit. This commit has a
 /// reference to the third batch of log 1, and the first batch of log 2 itself.
-fn with_last_commit(level: FormatLevel, idle: Duration) -> Sim {
-    let mut sim = sim(1, DiskFaults::default());
+fn with_last_commit(seed: u64, level: FormatLevel, idle: Duration) -> Sim {
+    let mut sim = sim(seed, DiskFaults::default());
     sim.run(move || async move {
         let _dir = DataDir::open(&config(), 1).await.expect("it opens");
         let (storage, _) = Storage::open(config(), ShardId(0)).await.expect("it opens");
@@ -86,8 +86,8 @@ fn is_refused(sim: &mut Sim) -> bool {
 #[test]
 fn a_last_commit_without_its_batch_is_dropped_as_a_whole_and_never_returns() {
     for shards in [1, 2] {
-        assert_eq!(start(&mut with_last_commit(FormatLevel::THIRD, Duration::ZERO), shards).unwrap(), [3, 1]);
-        let mut sim = with_last_commit(FormatLevel::THIRD, Duration::ZERO);
+        assert_eq!(start(&mut with_last_commit(1, FormatLevel::THIRD, Duration::ZERO), shards).unwrap(), [3, 1]);
+        let mut sim = with_last_commit(1, FormatLevel::THIRD, Duration::ZERO);
         flip_bit(&mut sim, IN_LAST_BATCH);
         assert_eq!(start(&mut sim, shards).unwrap(), [2, 0]);
         sim.crash();
@@ -98,7 +98,7 @@ fn a_last_commit_without_its_batch_is_dropped_as_a_whole_and_never_returns() {
 
 #[test]
 fn a_commit_that_a_start_drops_must_be_revoked() {
-    let mut sim = with_last_commit(FormatLevel::THIRD, Duration::ZERO);
+    let mut sim = with_last_commit(1, FormatLevel::THIRD, Duration::ZERO);
     sim.plant("drop a provisional commit without revoking it");
     flip_bit(&mut sim, IN_LAST_BATCH);
     assert_eq!(start(&mut sim, 1).unwrap(), [2, 0]);
@@ -110,7 +110,7 @@ fn a_commit_that_a_start_drops_must_be_revoked() {
 #[test]
 fn a_crash_during_the_start_leaves_the_commit_dropped() {
     for steps in 1..150 {
-        let mut sim = with_last_commit(FormatLevel::THIRD, Duration::ZERO);
+        let mut sim = with_last_commit(1, FormatLevel::THIRD, Duration::ZERO);
         flip_bit(&mut sim, IN_LAST_BATCH);
         sim.crash_after(steps);
         sim.run(|| async { drop(open_with(config()).await.expect("it opens")) });
@@ -125,7 +125,7 @@ fn a_batch_that_was_surely_flushed_is_damaged_and_the_start_changes_nothing() {
         (FormatLevel::THIRD, 2, IN_LAST_BATCH),
         (FormatLevel::SECOND, 0, IN_LAST_BATCH),
     ] {
-        let mut sim = with_last_commit(level, Duration::from_secs(idle_secs));
+        let mut sim = with_last_commit(1, level, Duration::from_secs(idle_secs));
         flip_bit(&mut sim, position);
         assert!(is_refused(&mut sim), "level {level}, {idle_secs} s, at {position}");
         flip_bit(&mut sim, position);
@@ -137,7 +137,7 @@ fn a_batch_that_was_surely_flushed_is_damaged_and_the_start_changes_nothing() {
 fn an_unreadable_sector_never_drops_a_commit() {
     let mut refused = 0;
     for seed in 0..100 {
-        let mut sim = with_last_commit(FormatLevel::THIRD, Duration::ZERO);
+        let mut sim = with_last_commit(u64::from(seed), FormatLevel::THIRD, Duration::ZERO);
         sim.disk().set_faults(DiskFaults { read_error_ppm: 100_000 + 2000 * seed, ..DiskFaults::default() });
         // Each attempt meets other errors.
         for _ in 0..10 {
@@ -152,7 +152,7 @@ fn an_unreadable_sector_never_drops_a_commit() {
 /// A dry run of a rescue asks for the parts in a copy whose segments have no bytes yet.
 #[test]
 fn asking_for_the_referenced_parts_drops_no_commit() {
-    let mut sim = with_last_commit(FormatLevel::THIRD, Duration::ZERO);
+    let mut sim = with_last_commit(1, FormatLevel::THIRD, Duration::ZERO);
     flip_bit(&mut sim, IN_LAST_BATCH);
     sim.run(|| async {
         let parts = DataDir::referenced_parts(&config()).await.expect("the journal is sound");

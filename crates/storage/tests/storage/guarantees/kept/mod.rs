@@ -449,7 +449,10 @@ fn a_log_that_becomes_compacted_is_gathered_alone() {
         let (_dir, storage, logs) = with_backlogs(config()).await;
         logs[0].set_config(LogConfig { compact: true, ..log_config() });
         write(&storage, &logs, ROUNDS).await;
-        until(|| logs[0].segments_end().offset == Offset(2 * ROUNDS)).await;
+        until(|| logs[0].drained().offset == Offset(2 * ROUNDS) && !logs[0].has_backlog()).await;
+        // Extents that are too few for a backlog wait for the next drain, like those of a slow log.
+        write(&storage, &logs[..1], 1).await;
+        until(|| logs[0].segments_end().offset == Offset(2 * ROUNDS + 1)).await;
         assert_eq!(logs[1].segments_end().offset, Offset(0));
     });
 }

@@ -22,7 +22,7 @@ pub(super) fn variant() -> u64 {
     number("AILURUS_SIM_VARIANT").unwrap_or(0)
 }
 
-/// Returns the seed that replaces `seed` in the current [`variant`]. Applying it twice undoes it.
+/// Returns the seed that replaces `seed` in the current [`variant`]. This is its own inverse.
 pub(super) fn varied(seed: u64) -> u64 {
     seed ^ variant().rotate_left(32)
 }

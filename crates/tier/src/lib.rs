@@ -56,7 +56,7 @@ pub use names::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 pub use object::{ObjectSizes, RemoteSegmentBuilder, SharedObject, own_object, replacing_object};
 pub use plan::{SHARED_TIME_MAX_MS, UploadFacts, UploadKind, UploadRules};
 pub use position::ListPosition;
-pub use reading::cache::SectionCache;
+pub use reading::cache::{PatientLoads, SectionCache};
 pub use reading::loan::LoanClaim;
 pub use reading::quota::ByteQuota;
 pub use rebuild::{ListBuilder, ListDraft};

@@ -155,6 +155,19 @@ fn every_wrong_bit_is_found_or_harmless() {
 }
 
 #[test]
+fn a_verification_does_not_repeat_the_reads_of_a_truncated_object() {
+    run(1, async |cache| {
+        let mut model = Model::new();
+        model.upload(8, false, &mut Dice::new(1)).await;
+        with_store(|store| store.objects().values_mut().for_each(|bytes| bytes.truncate(10)));
+        let before = with_store(|store| store.counts().gets);
+        let found = verify(cache.store(), &model.root, Offset(0), 0).await.unwrap();
+        assert!(found.problems[0].contains("is too short"), "{:?}", found.problems);
+        assert!(with_store(|store| store.counts().gets) - before <= 2 * found.problems.len() as u64);
+    });
+}
+
+#[test]
 fn more_readers_than_the_cache_has_room_for_read_each_block_once() {
     run(1, async |cache| {
         let mut model = Model::new();

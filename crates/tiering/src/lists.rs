@@ -14,7 +14,7 @@ use ailurus_tier::{
     ListBuilder, ListDraft, ObjectName, SHARED_FOLDER, SectionCache, TOPICS_FOLDER, TierRoot, TierRow, read_directory,
 };
 
-use super::manifests::catalog::{RETRY_PAUSES, SavedRoot};
+use super::manifests::catalog::SavedRoot;
 
 /// Directories that one task reads at the same time.
 const DIRECTORIES_AT_ONCE: usize = 16;
@@ -80,6 +80,7 @@ struct PartitionObjects {
 impl ListSearch<'_> {
     /// Performs the search.
     pub(super) async fn run(self, cache: &Rc<SectionCache>) -> Result<FoundLists, ObjectStoreError> {
+        let _patient = cache.load_patiently();
         let (store, mut found) = (cache.store(), FoundLists::default());
         let follows_refoundings = self.follows_refoundings;
         let with_root =
@@ -211,7 +212,7 @@ impl PartitionObjects {
 async fn names_in(store: &ObjectStore, folder: &str) -> Result<BTreeSet<ObjectName>, ObjectStoreError> {
     let (mut names, mut page) = (BTreeSet::new(), None);
     loop {
-        let listing = patiently(async || store.list(folder, page.clone()).await).await?;
+        let listing = store.patient().list(folder, page).await?;
         names.extend(listing.names.iter().filter_map(|name| ObjectName::parse(name)));
         page = listing.next;
         if page.is_none() {
@@ -229,9 +230,8 @@ async fn read_directories(
     let mut damaged = Vec::new();
     for part in names.chunks(DIRECTORIES_AT_ONCE) {
         let begin = |&name: &ObjectName| {
-            let store = store.clone();
-            let read = async move { patiently(async || read_directory(&store, name).await).await };
-            (name, rt::spawn(rt::TaskClass::Compaction, read))
+            let store = store.patient();
+            (name, rt::spawn(rt::TaskClass::Compaction, async move { read_directory(&store, name).await }))
         };
         for (name, task) in part.iter().map(begin).collect::<Vec<_>>() {
             match task.await {
@@ -244,15 +244,4 @@ async fn read_directories(
         }
     }
     Ok(damaged)
-}
-
-/// Repeats a request while the store throttles.
-async fn patiently<T>(request: impl AsyncFn() -> Result<T, ObjectStoreError>) -> Result<T, ObjectStoreError> {
-    for pause in RETRY_PAUSES {
-        match request().await {
-            Err(ObjectStoreError::Unavailable(_)) => rt::sleep(pause).await,
-            answer => return answer,
-        }
-    }
-    request().await
 }

@@ -17,7 +17,7 @@ use ailurus_cluster::controller::Unavailable;
 use ailurus_cluster::controller::command::Command;
 use ailurus_cluster::controller::restore::RestoreOrder;
 use ailurus_model::Term;
-use ailurus_rt::{self as rt, ObjectStoreError};
+use ailurus_rt::{self as rt, ObjectStore, ObjectStoreError};
 use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER};
 use bytes::Bytes;
 
@@ -129,10 +129,10 @@ pub(super) fn confirmed_owner(cluster: &ClusterShard) -> Option<u128> {
 /// store back.
 pub(super) async fn is_owner(cluster: &ClusterShard, tiering: &Tiering) -> bool {
     confirmed_owner(cluster).is_some()
-        && match check(cluster, tiering).await {
+        && match check_patiently(cluster, tiering).await {
             Err(OwnershipError::OtherPlace(_)) => false,
             Err(OwnershipError::Lost(_)) => cluster.state().is_restoring(),
-            Ok(_) | Err(_) => true,
+            Ok(()) | Err(_) => true,
         }
 }
 
@@ -170,11 +170,11 @@ pub(super) async fn take_over(
     tiering: &Tiering,
     mut former: Vec<String>,
 ) -> Result<(), OwnershipError> {
-    let name = name_of(own_name(cluster).await?.0);
-    write_name(cluster, tiering, &name).await?;
+    let (name, store) = (name_of(own_name(cluster).await?.0), &tiering.store().patient());
+    write_name(cluster, store, &name).await?;
     former.retain(|other| *other != name);
-    tiering.store().delete(former).await?;
-    check(cluster, tiering).await.map(drop)
+    store.delete(former).await?;
+    check_patiently(cluster, tiering).await
 }
 
 /// Checks that the place belongs to this cluster under the name `owner`.
@@ -186,7 +186,16 @@ pub(super) async fn check_as(cluster: &ClusterShard, tiering: &Tiering, owner: u
 /// Checks that the place belongs to this cluster, and takes it if it is empty. Returns the name of
 /// the owner.
 pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, OwnershipError> {
-    let checked = verify_or_take(cluster, tiering).await;
+    check_with(cluster, tiering, tiering.store()).await
+}
+
+/// Like [`check`], for a restore, which must outlast a store that throttles.
+pub(super) async fn check_patiently(cluster: &ClusterShard, tiering: &Tiering) -> Result<(), OwnershipError> {
+    check_with(cluster, tiering, &tiering.store().patient()).await.map(drop)
+}
+
+async fn check_with(cluster: &ClusterShard, tiering: &Tiering, store: &ObjectStore) -> Result<u128, OwnershipError> {
+    let checked = verify_or_take(cluster, tiering, store).await;
     match &checked {
         Ok(_) => _ = tiering.standing.refusal.take(),
         Err(refusal) if refusal.is_refusal() => _ = tiering.standing.refusal.replace(Some(refusal.to_string())),
@@ -195,30 +204,33 @@ pub(super) async fn check(cluster: &ClusterShard, tiering: &Tiering) -> Result<u
     checked
 }
 
-async fn verify_or_take(cluster: &ClusterShard, tiering: &Tiering) -> Result<u128, OwnershipError> {
+async fn verify_or_take(
+    cluster: &ClusterShard,
+    tiering: &Tiering,
+    store: &ObjectStore,
+) -> Result<u128, OwnershipError> {
     let ((owner, is_confirmed), asked_at) = (own_name(cluster).await?, rt::now());
     let name = name_of(owner);
-    let mut names = tiering.store().list_all(OWNER_FOLDER).await?;
+    let mut names = store.list_all(OWNER_FOLDER).await?;
     if is_confirmed && !names.contains(&name) {
         return Err(other_than(&name, &names).map_or(OwnershipError::OtherPlace(name), OwnershipError::Lost));
     }
     if !is_confirmed {
         if names.is_empty() {
-            if let Some(found) = any_object(tiering).await?.filter(|_| !rt::planted!("claim a store that has objects"))
-            {
+            if let Some(found) = any_object(store).await?.filter(|_| !rt::planted!("claim a store that has objects")) {
                 return Err(OwnershipError::Used(found));
             }
-            write_name(cluster, tiering, &name).await?;
-            names = tiering.store().list_all(OWNER_FOLDER).await?;
+            write_name(cluster, store, &name).await?;
+            names = store.list_all(OWNER_FOLDER).await?;
         }
         if names == [name.clone()] && cluster.state().is_restoring() {
             rt::sleep(CONTEST_TIME).await;
             // Another restore may have owned the store since this one was planned.
-            let manifests = tiering.store().list_all(MANIFESTS_FOLDER).await?;
+            let manifests = store.list_all(MANIFESTS_FOLDER).await?;
             let latest = manifests.iter().filter_map(|text| ManifestName::parse(text)).map(|it| it.generation).max();
             let generation = latest.map_or(0, |latest| latest.saturating_add(1));
             cluster.submit(Command::Restore(RestoreOrder::Begin { generation, next_producer_id: 0 })).await?;
-            names = tiering.store().list_all(OWNER_FOLDER).await?;
+            names = store.list_all(OWNER_FOLDER).await?;
         }
         if names != [name.clone()] {
             return Err(other_than(&name, &names).map_or(OwnershipError::OtherPlace(name), OwnershipError::Taken));
@@ -230,12 +242,12 @@ async fn verify_or_take(cluster: &ClusterShard, tiering: &Tiering) -> Result<u12
 }
 
 /// Returns the name of a manifest, or of an object with records, if the store has any.
-async fn any_object(tiering: &Tiering) -> Result<Option<String>, ObjectStoreError> {
+async fn any_object(store: &ObjectStore) -> Result<Option<String>, ObjectStoreError> {
     let is_of_broker = |name: &String| ObjectName::parse(name).is_some() || ManifestName::parse(name).is_some();
     for folder in [MANIFESTS_FOLDER, SHARED_FOLDER, TOPICS_FOLDER] {
         let mut page = None;
         loop {
-            let listing = tiering.store().list(folder, page).await?;
+            let listing = store.list(folder, page).await?;
             if let Some(name) = listing.names.into_iter().find(is_of_broker) {
                 return Ok(Some(name));
             }
@@ -262,8 +274,8 @@ async fn own_name(cluster: &ClusterShard) -> Result<(u128, bool), OwnershipError
     Ok((owner.id, owner.is_confirmed))
 }
 
-async fn write_name(cluster: &ClusterShard, tiering: &Tiering, name: &str) -> Result<(), ObjectStoreError> {
-    tiering.store().put(name.to_owned(), vec![Bytes::from(cluster.cluster_id().to_owned())]).await
+async fn write_name(cluster: &ClusterShard, store: &ObjectStore, name: &str) -> Result<(), ObjectStoreError> {
+    store.put(name.to_owned(), vec![Bytes::from(cluster.cluster_id().to_owned())]).await
 }
 
 fn other_than(name: &str, names: &[String]) -> Option<String> {

@@ -162,7 +162,7 @@ impl Resumption {
         partitions: BTreeSet<TopicIdPartition>,
         owner: Option<u128>,
     ) -> Result<BTreeMap<TopicIdPartition, FoundList>, ResumptionError> {
-        let store = self.tiering.store();
+        let store = &self.tiering.store().patient();
         // Any other place would seem to have no records.
         let may_use = match owner {
             Some(owner) => store.list_all(OWNER_FOLDER).await?.contains(&format!("{OWNER_FOLDER}/{owner:032x}")),

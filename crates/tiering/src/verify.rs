@@ -119,7 +119,8 @@ pub async fn listing(cluster: &TieringShard, page: Option<String>) -> Result<Lis
         let (number, token) = page.as_deref().unwrap_or("0:").split_once(':').ok_or(VerifyError::InvalidPage)?;
         let number =
             number.parse::<usize>().ok().filter(|number| *number < FOLDERS.len()).ok_or(VerifyError::InvalidPage)?;
-        let listing = tiering.store().list(FOLDERS[number], Some(token.to_owned()).filter(|it| !it.is_empty())).await?;
+        let listing =
+            tiering.store().patient().list(FOLDERS[number], Some(token.to_owned()).filter(|it| !it.is_empty())).await?;
         let mut found = match FOLDERS[number] {
             // A cluster that only reads expects another one to own the store.
             OWNER_FOLDER if tiering.store().is_read_only() => ListingVerification::default(),
@@ -172,7 +173,7 @@ async fn manifests(tiering: &Tiering, names: &[String]) -> Result<ListingVerific
             found.problems.push(foreign(text));
             continue;
         };
-        match Manifest::read(tiering.store(), name).await {
+        match Manifest::read(&tiering.store().patient(), name).await {
             // A newer manifest has replaced it.
             Ok(_) | Err(ManifestError::Store(ObjectStoreError::NotFound)) => {}
             Err(ManifestError::Store(error)) => return Err(error.into()),
@@ -226,7 +227,7 @@ async fn objects(
     let shared: Vec<_> = names.iter().filter(|name| name.is_shared() && !unneeded.contains(name)).copied().collect();
     for part in shared.chunks(ENDS_AT_ONCE) {
         let check = |&name: &ObjectName| {
-            let store = tiering.store().clone();
+            let store = tiering.store().patient();
             (name, rt::spawn(rt::TaskClass::Compaction, async move { read_directory(&store, name).await }))
         };
         for (name, task) in part.iter().map(check).collect::<Vec<_>>() {

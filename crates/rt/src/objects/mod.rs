@@ -13,10 +13,18 @@ pub(crate) mod messages;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
 pub use messages::{ObjectListing, ObjectStoreError, StoreRequest, StoreResponse};
+
+/// The pauses after which a [patient](ObjectStore::patient) handle repeats a request.
+const RETRY_PAUSES: [Duration; 4] =
+    [Duration::from_millis(100), Duration::from_millis(300), Duration::from_millis(900), Duration::from_millis(2700)];
+/// The time after which a request is not repeated. A silent store would otherwise multiply the time
+/// limit of its backend.
+const RETRY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// A real store.
 pub trait StoreBackend: Send + Sync {
@@ -40,6 +48,7 @@ impl StoreReply {
 pub struct ObjectStore {
     kind: StoreKind,
     is_read_only: bool,
+    is_patient: bool,
 }
 
 #[derive(Clone)]
@@ -52,19 +61,26 @@ enum StoreKind {
 impl ObjectStore {
     /// Returns a handle to a real store.
     pub fn new(backend: Arc<dyn StoreBackend>) -> ObjectStore {
-        ObjectStore { kind: StoreKind::Real(backend), is_read_only: false }
+        ObjectStore { kind: StoreKind::Real(backend), is_read_only: false, is_patient: false }
     }
 
     /// Returns a handle to the store of the simulated world in which it is used.
     #[cfg(feature = "sim")]
     pub fn simulated() -> ObjectStore {
-        ObjectStore { kind: StoreKind::Simulated, is_read_only: false }
+        ObjectStore { kind: StoreKind::Simulated, is_read_only: false, is_patient: false }
     }
 
     /// Returns a handle that refuses writes and deletions without sending them.
     #[must_use]
     pub fn read_only(self) -> ObjectStore {
         ObjectStore { is_read_only: true, ..self }
+    }
+
+    /// Returns a handle that repeats each request a few times while the store is unavailable.
+    /// Otherwise one throttled request would fail a job that has many.
+    #[must_use]
+    pub fn patient(&self) -> ObjectStore {
+        ObjectStore { is_patient: true, ..self.clone() }
     }
 
     /// Returns whether the handle comes from [`ObjectStore::read_only`].
@@ -87,13 +103,14 @@ impl ObjectStore {
     pub async fn get(&self, name: String, range: Range<u64>) -> Result<Bytes, ObjectStoreError> {
         assert!(range.start < range.end, "stores disagree about empty ranges");
         let wanted = range.end - range.start;
-        match self.call(StoreRequest::Get { name, range }).await? {
+        let check = |response| match response {
             StoreResponse::Bytes(bytes) if bytes.len() as u64 == wanted => Ok(bytes),
             StoreResponse::Bytes(bytes) => {
                 Err(ObjectStoreError::Unavailable(format!("it has sent {} of {wanted} bytes", bytes.len())))
             }
             other => panic!("a backend has answered a read with {other:?}"),
-        }
+        };
+        self.call_checked(StoreRequest::Get { name, range }, check).await
     }
 
     /// Returns the size of an object in bytes.
@@ -144,6 +161,30 @@ impl ObjectStore {
     }
 
     async fn call(&self, request: StoreRequest) -> Result<StoreResponse, ObjectStoreError> {
+        self.call_checked(request, Ok).await
+    }
+
+    /// Sends a request. An error of `check` counts like an error of the store.
+    async fn call_checked<T>(
+        &self,
+        request: StoreRequest,
+        check: impl Fn(StoreResponse) -> Result<T, ObjectStoreError>,
+    ) -> Result<T, ObjectStoreError> {
+        if self.is_patient {
+            let begun = crate::now();
+            for pause in RETRY_PAUSES {
+                match self.send(request.clone()).await.and_then(&check) {
+                    Err(ObjectStoreError::Unavailable(_)) if begun.elapsed() < RETRY_TIME_MAX => {
+                        crate::time::sleep(pause).await;
+                    }
+                    answer => return answer,
+                }
+            }
+        }
+        self.send(request).await.and_then(check)
+    }
+
+    async fn send(&self, request: StoreRequest) -> Result<StoreResponse, ObjectStoreError> {
         let is_read =
             matches!(request, StoreRequest::Get { .. } | StoreRequest::Size { .. } | StoreRequest::List { .. });
         if self.is_read_only && !is_read {

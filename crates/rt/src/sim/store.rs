@@ -218,6 +218,30 @@ mod tests {
     }
 
     #[test]
+    fn a_patient_handle_repeats_only_requests_that_may_succeed_later() {
+        run(StoreFaults { short_ppm: ALWAYS, ..Default::default() }, async |store| {
+            store.put("a".into(), vec!["xyz".into()]).await.unwrap();
+            for (store, name, attempts) in [(store.patient(), "a", 5), (store.patient(), "absent", 1), (store, "a", 1)]
+            {
+                let before = with_store(|store| store.counts().gets);
+                assert!(store.get(name.into(), 0..3).await.is_err());
+                assert_eq!(with_store(|store| store.counts().gets) - before, attempts);
+            }
+        });
+    }
+
+    #[test]
+    fn a_patient_handle_does_not_repeat_a_request_that_fails_slowly() {
+        run(
+            StoreFaults { throttled_ppm: ALWAYS, latency: Duration::from_secs(30), ..Default::default() },
+            async |store| {
+                assert!(store.patient().get("a".into(), 0..3).await.is_err());
+                assert_eq!(with_store(|store| store.counts().gets), 1);
+            },
+        );
+    }
+
+    #[test]
     fn the_pages_of_a_listing_have_each_object_of_the_folder_once() {
         run(StoreFaults::default(), async |store| {
             let inside: Vec<String> = (10..10 + 2 * PAGE_NAMES).map(|number| format!("a/b/{number}")).collect();

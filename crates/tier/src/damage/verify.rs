@@ -61,12 +61,13 @@ pub async fn verify(
 ) -> Result<TierVerification, ObjectStoreError> {
     let (cache, begun) = (SectionCache::new(store.clone(), cache_bytes.max(CACHE_BYTES_MIN)), rt::now());
     let (tree, mut found) = (TierTree::new(root, &cache), TierVerification::default());
+    let _patient = cache.load_patiently();
     from = from.max(root.start());
     while from < root.end() && begun.elapsed() < VERIFY_TIME && found.problems.len() < PROBLEMS_MAX {
         from = match tree.find_segment(from, &|_| true).await {
             Ok(row) => {
                 let row = row.expect("the list has each offset before its end");
-                verify_segment(store, tree, &row, from, &mut found).await?;
+                verify_segment(&store.patient(), tree, &row, from, &mut found).await?;
                 row.end
             }
             Err(error) => found.note(error)?,

@@ -100,6 +100,18 @@ pub struct SectionCache {
     read_bytes: Cell<u64>,
     quota: ByteQuota,
     streams: RefCell<BlockStreams>,
+    /// The number of [`PatientLoads`] that exist.
+    patient_guards: Cell<u32>,
+}
+
+/// A guard under which a cache loads all sections with a [patient](ObjectStore::patient) handle.
+#[must_use]
+pub struct PatientLoads<'a>(&'a SectionCache);
+
+impl Drop for PatientLoads<'_> {
+    fn drop(&mut self) {
+        self.0.patient_guards.update(|count| count - 1);
+    }
 }
 
 /// The loading of a section. If it is dropped before the section is ready, the section is
@@ -144,6 +156,7 @@ impl SectionCache {
             read_bytes: Cell::new(0),
             quota: ByteQuota::default(),
             streams: RefCell::default(),
+            patient_guards: Cell::new(0),
         })
     }
 
@@ -164,6 +177,12 @@ impl SectionCache {
     /// Returns the store.
     pub fn store(&self) -> &ObjectStore {
         &self.store
+    }
+
+    /// Makes the loads of all readers patient until the result is dropped.
+    pub fn load_patiently(&self) -> PatientLoads<'_> {
+        self.patient_guards.update(|count| count + 1);
+        PatientLoads(self)
     }
 
     /// Returns the quota for blocks. Lists of rows are small, and retention must not wait for them.
@@ -329,26 +348,12 @@ impl SectionCache {
     }
 
     async fn request(&self, row: &TierRow, pending: SectionLoad<'_>, keep_time: Duration) -> Result<(), TierError> {
-        let ObjectSection { object, position, length, crc } = row.section;
-        let range = u64::from(position)..u64::from(position) + u64::from(length);
+        let ObjectSection { length, crc, .. } = row.section;
         if row.height == BLOCK_HEIGHT {
             self.quota.take(length.into()).await;
         }
         for _ in 0..ATTEMPTS_MAX {
-            let bytes = match self.store.get(object.to_string(), range.clone()).await {
-                Err(ObjectStoreError::NotFound) => return Err(self.explain_absence(row).await),
-                Err(ObjectStoreError::Unavailable(_))
-                    if self.store.size(object.to_string()).await.is_ok_and(|size| size < range.end) =>
-                {
-                    return Err(TierError::damaged(row, "is too short"));
-                }
-                Err(ObjectStoreError::Denied(_))
-                    if is_refused_alone(&self.store, row.object(), range.clone()).await =>
-                {
-                    return Err(TierError::damaged(row, TierDamage::REFUSED));
-                }
-                bytes => bytes?,
-            };
+            let bytes = self.read(row).await?;
             self.read_bytes.update(|sum| sum + u64::from(length));
             if checksum(&bytes).await == crc {
                 let (used, keep_until) = (self.note_use(row.section), rt::now() + keep_time);
@@ -363,9 +368,34 @@ impl SectionCache {
         Err(TierError::damaged(row, "does not match its checksum"))
     }
 
+    /// Reads the section of `row`, and distinguishes damage from a failure of the store.
+    async fn read(&self, row: &TierRow) -> Result<Bytes, TierError> {
+        let ObjectSection { object, position, length, .. } = row.section;
+        let range = u64::from(position)..u64::from(position) + u64::from(length);
+        let patient = (self.patient_guards.get() > 0).then(|| self.store.patient());
+        let store = patient.as_ref().unwrap_or(&self.store);
+        // A truncated object looks like an unavailable store, so the first read is never patient.
+        let mut read = self.store.get(object.to_string(), range.clone()).await;
+        if let Err(ObjectStoreError::Unavailable(_)) = read {
+            match store.size(object.to_string()).await {
+                Ok(size) if size < range.end => return Err(TierError::damaged(row, "is too short")),
+                Err(ObjectStoreError::Unavailable(_)) => {}
+                _ if patient.is_some() => read = store.get(object.to_string(), range.clone()).await,
+                _ => {}
+            }
+        }
+        match read {
+            Err(ObjectStoreError::NotFound) => Err(SectionCache::explain_absence(store, row).await),
+            Err(ObjectStoreError::Denied(_)) if is_refused_alone(store, row.object(), range).await => {
+                Err(TierError::damaged(row, TierDamage::REFUSED))
+            }
+            read => Ok(read?),
+        }
+    }
+
     /// An object counts as lost only in a place that has an owner. Any other is the wrong place.
-    async fn explain_absence(&self, row: &TierRow) -> TierError {
-        match self.store.list(OWNER_FOLDER, None).await {
+    async fn explain_absence(store: &ObjectStore, row: &TierRow) -> TierError {
+        match store.list(OWNER_FOLDER, None).await {
             Ok(owners) if owners.names.is_empty() && owners.next.is_none() => {
                 let why = format!("it has neither {} nor an owner; check remote.storage.url", row.object());
                 ObjectStoreError::Unavailable(why).into()

@@ -146,6 +146,7 @@ impl ListDraft {
         sizes: ObjectSizes,
         refoundings: u16,
     ) -> Result<TierRoot, TierError> {
+        let _patient = cache.load_patiently();
         let (mut root, sizes) = (self.base, ObjectSizes { page_rows: sizes.page_rows * sizes.page_rows, ..sizes });
         let mut segment_rows = root.rows().iter().rev().take_while(|row| row.height <= SEGMENT_HEIGHT).count();
         for piece in self.pieces {
@@ -170,7 +171,7 @@ impl ListDraft {
             }
             let id = ObjectName::own_id(refoundings, rt::random_u128());
             let (name, parts, next) = own_object(&root, segment.without_epochs(), id, sizes);
-            cache.store().put(name.to_string(), parts).await?;
+            cache.store().patient().put(name.to_string(), parts).await?;
             (root, segment_rows) = (next, if completes_page { 0 } else { segment_rows + 1 });
         }
         Ok(extended(&root, Vec::new(), &self.epochs))

@@ -1,7 +1,6 @@
 //! The entries that count, among all manifests of a store.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use ailurus_cluster::metadata::change::CONTROLLER;
 use ailurus_model::TopicIdPartition;
@@ -19,10 +18,6 @@ const LISTINGS_MAX: u32 = 20;
 /// Manifests that are read at the same time. A busy shard replaces its manifest every second, so a
 /// reader that takes longer for a listing never catches up.
 const READS_AT_ONCE: usize = 64;
-/// The pauses after which the read of a manifest is repeated. A restore reads many of them, so a
-/// store that throttles would otherwise refuse one in each attempt.
-pub(crate) const RETRY_PAUSES: [Duration; 4] =
-    [Duration::from_millis(100), Duration::from_millis(300), Duration::from_millis(900), Duration::from_millis(2700)];
 
 /// The latest entries of a store.
 #[derive(Default)]
@@ -90,7 +85,7 @@ impl ManifestCatalog {
     }
 
     async fn read_all(store: &ObjectStore, below: Option<u32>, listings_min: u32) -> Result<Self, ManifestError> {
-        let mut catalog = ManifestCatalog::default();
+        let (mut catalog, store) = (ManifestCatalog::default(), &store.patient());
         for listings in 1..=LISTINGS_MAX {
             let (mut names, mut is_complete) = (ManifestCatalog::names_in(store).await?, true);
             names.retain(|name| below.is_none_or(|below| name.generation < below) && !catalog.names.contains(name));
@@ -99,7 +94,7 @@ impl ManifestCatalog {
             is_complete &= below.is_none() || names.is_empty();
             let begin = |&name: &ManifestName| {
                 let store = store.clone();
-                (name, rt::spawn(rt::TaskClass::Compaction, async move { read_patiently(&store, name).await }))
+                (name, rt::spawn(rt::TaskClass::Compaction, async move { Manifest::read(&store, name).await }))
             };
             for (name, task) in names.chunks(READS_AT_ONCE).flat_map(|part| Vec::from_iter(part.iter().map(begin))) {
                 match task.await {
@@ -244,14 +239,4 @@ impl ManifestCatalog {
     fn latest(&self, partition: TopicIdPartition) -> Option<&(ManifestName, ManifestEntry)> {
         self.entries.range((partition, 0)..=(partition, u32::MAX)).next_back().map(|(_, latest)| latest)
     }
-}
-
-async fn read_patiently(store: &ObjectStore, name: ManifestName) -> Result<Manifest, ManifestError> {
-    for pause in RETRY_PAUSES {
-        match Manifest::read(store, name).await {
-            Err(ManifestError::Store(ObjectStoreError::Unavailable(_))) => rt::sleep(pause).await,
-            read => return read,
-        }
-    }
-    Manifest::read(store, name).await
 }

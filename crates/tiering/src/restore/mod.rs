@@ -71,6 +71,7 @@ pub async fn run<'a>(
     if request.new_name.is_some() && request.topics.as_ref().is_none_or(|names| names.len() != 1) {
         return Err(RestoreError::refused("a new name needs exactly one topic"));
     }
+    let _patient = tiering.cache.load_patiently();
     let is_owner = match tiering.store().is_read_only() {
         true => ownership::confirmed_owner(cluster).is_some(),
         false => ownership::is_owner(cluster, tiering).await,
@@ -99,13 +100,13 @@ impl ClusterRestorer<'_> {
         if cluster.state().restore().is_some_and(|restore| restore.points.values().any(|point| point.is_view())) {
             return Err(RestoreError::refused(HAS_VIEWS));
         }
-        let owners = tiering.store().list_all(OWNER_FOLDER).await?;
+        let owners = tiering.store().patient().list_all(OWNER_FOLDER).await?;
         let mut catalog = self.catalog(is_owner).await?;
         let mut report = ClusterRestorer::describe(&catalog, is_owner);
         match request.step {
             RestoreStep::Plan => {}
             _ if is_owner => {
-                ownership::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?
+                ownership::check_patiently(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?
             }
             RestoreStep::Topics => {
                 // Nothing is taken over for a request that is refused.
@@ -164,7 +165,7 @@ impl ClusterRestorer<'_> {
         }
         let topics = deleted::chosen(&cluster.state(), request)?;
         cluster.state().format_level().allows(UNDELETE_LEVEL.0, UNDELETE_LEVEL.1).map_err(RestoreError::Refused)?;
-        ownership::check(cluster, tiering).await.map(drop).map_err(|error| RestoreError::refused(&error))?;
+        ownership::check_patiently(cluster, tiering).await.map_err(|error| RestoreError::refused(&error))?;
         let catalog = self.catalog(false).await?;
         let mut sources = RestoreSources::find(cluster, tiering, &catalog, topics, &|_| false, request).await?;
         sources.found.others.clear();

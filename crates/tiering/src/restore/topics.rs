@@ -291,7 +291,7 @@ impl TopicRestorer<'_> {
         }
         let object = restore_point::new_id(saved.id);
         let (parts, points) = restore_point::encode(object, &roots);
-        self.tiering.store().put(restore_point::name_of(object), parts).await?;
+        self.tiering.store().patient().put(restore_point::name_of(object), parts).await?;
         Ok(points)
     }
 
@@ -310,7 +310,7 @@ impl TopicRestorer<'_> {
             let (shortened, object) =
                 cut.apply(tree, ObjectName::own_id(refoundings, rt::random_u128()), sizes).await?;
             if let Some((name, parts)) = object {
-                cache.store().put(name.to_string(), parts).await?;
+                cache.store().patient().put(name.to_string(), parts).await?;
             }
             root = shortened;
         }

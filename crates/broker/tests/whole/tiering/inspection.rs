@@ -121,6 +121,19 @@ fn the_last_page_of_a_listing_may_arrive_after_the_broker_has_stopped() {
 }
 
 #[test]
+fn a_verification_outlasts_a_store_that_throttles() {
+    with_one_broker(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(1000).await;
+        until_only_remote(broker, 2000).await;
+        let bytes = verify_all(&client()).await.bytes;
+        set_faults(StoreFaults { throttled_ppm: 50_000, ..Default::default() });
+        let found = verify_all(&client()).await;
+        assert_eq!((found.bytes, found.problems), (bytes, vec![]));
+    });
+}
+
+#[test]
 fn lost_manifests_are_found_and_written_again() {
     with_one_broker(async |broker| {
         fill_store(broker).await;

@@ -63,6 +63,24 @@ fn no_damage_to_the_saved_roots_costs_a_record() {
 }
 
 #[test]
+fn each_step_of_a_restore_to_a_time_outlasts_a_store_that_throttles() {
+    // Without saved roots, the 30 deleted records may return.
+    let cases = [(lost_cluster(), 71), (without_roots(lost_cluster()), 101)];
+    for (seed, (bucket, records_max)) in (0..10).zip(cases.into_iter().cycle()) {
+        live(seed, &[], &bucket, async move |_| {
+            set_faults(StoreFaults { throttled_ppm: 50_000, ..Default::default() });
+            for name in ["plan", "topics"] {
+                let topic = step(&client(), only("t", 1100), name).await.unwrap().topics.remove(0);
+                assert!(topic.failure.is_none() && (71..=records_max).contains(&topic.records), "{topic:?}");
+            }
+            for name in ["rules", "finish"] {
+                step(&client(), all(), name).await.unwrap();
+            }
+        });
+    }
+}
+
+#[test]
 fn topics_that_no_manifest_names_come_back_under_generated_names() {
     let mut bucket = lost_cluster();
     bucket.retain(|name, _| !name.starts_with("manifests/"));

@@ -99,6 +99,14 @@ impl ConsumerGroup {
         let profile = self.changed_profile(cx.config, &mut request)?;
         self.update_member(cx, &id, profile)?;
         let has_changed = self.reconcile(cx, &id, request.owned.as_ref());
+        // After a failed append, a group may have members and no assignment. A client would send
+        // this epoch back, and get a fatal error for an incomplete join.
+        if self.member(&id).current().epoch == JOIN_EPOCH {
+            return Err(GroupRefusal::new(
+                CoordinatorError::CoordinatorNotAvailable,
+                "the group has no assignment yet",
+            ));
+        }
         self.start_session(cx, &id);
         let current = self.member(&id).current();
         // A member whose last reply was lost has the previous epoch, or sends a full request.

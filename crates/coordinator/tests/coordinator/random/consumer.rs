@@ -526,6 +526,20 @@ fn run_history(steps: Vec<Step>, is_paced: bool) {
     world.finish();
 }
 
+/// A client would take the epoch 0 for its own, and its next heartbeat would be an invalid join.
+#[test]
+fn no_member_is_admitted_before_the_first_assignment_is_stored() {
+    for kept in 0..8 {
+        let mut world = World::new(true);
+        for (client, kept) in [(1, 1), (0, kept)] {
+            world.restart(client, false, Kind::Dynamic, 1);
+            world.run(Step::FailNext { kept });
+            world.act(client, false, false);
+        }
+        world.finish();
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 

@@ -292,3 +292,18 @@ fn a_refounded_log_continues_after_its_offload() {
         });
     }
 }
+
+/// A log that counted too few would be refounded again at each start, and lose its other members.
+#[test]
+fn a_log_counts_each_refounding_once() {
+    with_replica(LogConfig::default(), |replica| async move {
+        replica.close();
+        let log = replica.log();
+        for count in [1, 2, 5, ailurus_replica::REFOUNDINGS_MAX] {
+            ailurus_replica::refound(log, NodeId(1), count).await.unwrap();
+            let appended = log.frontiers().appended;
+            ailurus_replica::refound(log, NodeId(1), count).await.unwrap();
+            assert_eq!((ailurus_replica::refoundings(log), log.frontiers().appended), (count, appended));
+        }
+    });
+}

@@ -210,3 +210,18 @@ fn a_deletion_of_records_counts_only_if_it_is_committed() {
     cluster.heal();
     assert_eq!(cluster.agreed(0).start, 3);
 }
+
+/// After OUT_OF_ORDER_SEQUENCE_NUMBER, a producer may send its batches again with a new epoch.
+#[test]
+fn a_new_leader_asks_for_a_retry_of_a_batch_whose_predecessor_is_lost() {
+    let mut cluster = Cluster::new(1, Setup::new(Net::ByHand));
+    cluster.produce(0, [Batch::of(7, 0)]);
+    cluster.isolate(0);
+    cluster.append(0, 0, &Batch::of(7, 1));
+    let leader = successor(&mut cluster);
+    let outcome = cluster.try_append(leader, 0, &Batch::of(7, 2));
+    assert!(matches!(outcome, AppendOutcome::Refused(AppendRefusal::MayOvertake)), "{outcome:?}");
+    cluster.produce(0, [Batch::of(7, 1), Batch::of(7, 2)]);
+    cluster.heal();
+    assert!(cluster.agreed(0).records.values().map(|record| record.key).eq(7000..7003));
+}

@@ -1,6 +1,7 @@
 //! All replicas have one log start, which only rises (S21).
 
 use ailurus_model::Offset;
+use ailurus_partition::DeletionRefusal;
 use ailurus_replica::{ProgressEntry, ProgressKind};
 use ailurus_rt::sim::DiskFaults;
 use ailurus_storage::LogConfig;
@@ -169,4 +170,32 @@ fn a_majority_that_is_full_commits_the_entry_of_an_upload() {
     cluster.append(0, 0, &Batch::plain(31));
     cluster.run_for(5 * SECOND);
     assert_eq!(cluster.replica(0, 0).committed_end(), Offset(31), "later batches are refused again");
+}
+
+/// The owner of the offload checks the uploaded copy before it deletes the local one.
+#[test]
+fn a_deferred_expiry_deletes_no_offloaded_record() {
+    let mut cluster = filled(Setup::new(Net::ByHand));
+    let kind = ProgressKind::Offload;
+    let entry = ProgressEntry { kind, offsets: Some(Offset(0)..Offset(30)), payload: Default::default() };
+    cluster.replica(0, 0).defer_expiry();
+    cluster.on(0, 0, |partition| partition.replica().propose_progress(entry).unwrap()).unwrap();
+    cluster.until_caught_up(0);
+    expire(&mut cluster, &[0, 1, 2], true);
+    cluster.until(|cluster| cluster.replica(0, 0).deferred_start() == Some(Offset(30)));
+    cluster.run_for(150 * SECOND);
+    assert_eq!([0, 1, 2].map(|node| start(&cluster, node)), [0, 0, 0]);
+}
+
+#[test]
+fn a_deletion_ends_at_the_high_watermark() {
+    let mut cluster = filled(Setup::new(Net::ByHand));
+    cluster.append(0, 0, &Batch::plain(30));
+    let mut delete = |offset| cluster.on(0, 0, |partition| partition.delete_committed_records(offset)).unwrap();
+    for offset in [-2, 31, i64::MAX] {
+        assert!(matches!(delete(Some(Offset(offset))), Err(DeletionRefusal::OutOfRange)), "{offset}");
+    }
+    delete(None).unwrap();
+    cluster.until(|cluster| (0..3).all(|node| start(cluster, node) == 30));
+    assert!(cluster.agreed(0).records.into_keys().eq([30]));
 }

@@ -108,3 +108,20 @@ fn any_flipped_bit_is_repaired_or_harmless() {
         assert!(content.records.into_keys().eq(content.start..72));
     }
 }
+
+#[test]
+fn damage_is_repaired_from_replicas_that_have_not_drained_the_records() {
+    let mut setup = Setup::new(Net::ByHand);
+    let drain_idle = std::mem::replace(&mut setup.storage.drain_idle, 3600 * SECOND);
+    let mut cluster = Cluster::new(1, setup);
+    cluster.setup.storage.drain_idle = drain_idle;
+    cluster.restart(2);
+    cluster.produce(0, (0..3).map(|number| Batch { value_bytes: 8, ..Batch::plain(number) }));
+    cluster.run_for(5 * SECOND);
+    cluster.restart(2);
+    damage(&mut cluster, 2, 0, 300);
+    assert!(is_damaged(&mut cluster, 2));
+    cluster.until(|cluster| cluster.has_reached("damaged records are replaced"));
+    assert_eq!([0, 1].map(|node| cluster.replica(node, 0).log().drained().offset.0), [0, 0]);
+    assert_eq!(cluster.agreed(0).records.len(), 3);
+}

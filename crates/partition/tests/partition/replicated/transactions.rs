@@ -129,7 +129,8 @@ fn old_markers_are_fenced_or_ignored() {
         };
         (0..2).for_each(|_| _ = receipt(end(&partition, commit)));
         let first = receipt(append_confirmed(&partition, &batch(2, 3, 0))).base;
-        assert!(matches!(end(&partition, commit), AppendOutcome::Duplicate(_)));
+        let AppendOutcome::Duplicate(ignored) = end(&partition, commit) else { panic!("the marker is not ignored") };
+        assert_eq!(ignored.receipt.last, first, "the coordinator waits for the last record of the log");
         let next = TransactionMarker { decided_at: Some(Offset(10)), ..commit };
         assert_eq!(
             refusal(end(&partition, TransactionMarker { producer_epoch: 2, ..next })),

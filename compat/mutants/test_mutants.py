@@ -47,6 +47,13 @@ class Sample(unittest.TestCase):
         self.assertEqual(sample.parse([row("a", 2)])[0].apply("µ < 1\nµ < 2\n"), "µ < 1\nµ >  2\n")
 
 
+class Order(unittest.TestCase):
+    def test_a_test_that_has_caught_a_mutant_precedes_faster_ones(self) -> None:
+        seconds = {"a::slow": 3.0, "a::slowest": 9.0, "b::fast": 1.0}
+        order = workspace.in_order(list(seconds), seconds, ["raft lib: a::slowest fails"])
+        self.assertEqual(order, ["a::slowest", "b::fast", "a::slow"])
+
+
 class Limits(unittest.TestCase):
     def test_a_loop_is_caught_but_a_wait_is_not(self) -> None:
         self.assertEqual(failure("while True: pass"), "exceeds its CPU time")

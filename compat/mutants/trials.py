@@ -29,6 +29,8 @@ class Trials:
     def __init__(self, name: str, commit: str, harmless: dict[str, str]) -> None:
         self.name, self.commit, self.harmless = name, commit, harmless
         self.outcomes: dict[str, Outcome] = workspace.load(name)
+        #: The failures of this run and the last. These tests are the most likely to fail again.
+        self.causes = [outcome["cause"] for outcome in self.outcomes.values() if outcome["verdict"] == "caught"]
         self.program = functools.cache(workspace.Program)
 
     def run(self, area: Area, mutants: list[Mutant]) -> dict[str, str]:
@@ -72,7 +74,8 @@ class Trials:
         with workspace.mutated(mutant):
             try:
                 for name, program in programs.items():
-                    if failure := program.first_failure():
+                    if failure := program.first_failure(self.causes):
+                        self.causes.append(failure)
                         outcome["verdict"], outcome["cause"] = "caught", failure
                         outcome["failed"][name] = self._version(name)
                         return

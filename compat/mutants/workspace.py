@@ -86,10 +86,10 @@ class Program:
             if test not in self.seconds:
                 self._require_pass(test)
 
-    def first_failure(self) -> str | None:
-        """Builds the program, and runs its tests until one fails, the fastest ones first."""
+    def first_failure(self, causes: list[str]) -> str | None:
+        """Builds the program, and runs its tests until one fails. `causes` are known failures."""
         program = self._build()
-        for test in sorted(self.tests, key=lambda test: self.seconds[test]):
+        for test in in_order(self.tests, self.seconds, causes):
             failure = self._run(program, test, self._limit(test))
             if failure and test not in self.passing:
                 # The stored time may be from other code, in which the test was shorter.
@@ -128,6 +128,12 @@ class Program:
             command.append("--package=ailurus-partition")
         code = processes.call(command, TREE, LOG, CARGO_INCREMENTAL="1", CARGO_TARGET_DIR=str(HOME / "build"))
         return built_program(self.crate, code, LOG.read_text())
+
+
+def in_order(tests: list[str], seconds: dict[str, float], causes: list[str]) -> list[str]:
+    """Puts the tests that `causes` name before the others, and among both the fastest ones first."""
+    named = {word for cause in causes for word in cause.split()}
+    return sorted(tests, key=lambda test: (test not in named, seconds[test]))
 
 
 def built_program(crate: str, code: int, output: str) -> pathlib.Path:

@@ -35,6 +35,7 @@ public class Runner implements ExecutionCondition {
 
     public static void main(String[] args) throws IOException {
         testClass = args[0].substring(args[0].lastIndexOf('.') + 1);
+        Thread.currentThread().setContextClassLoader(new PluginSources());
         try (PrintStream results = new PrintStream(args[1])) {
             LauncherFactory.create().execute(
                 LauncherDiscoveryRequestBuilder.request()

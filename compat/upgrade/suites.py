@@ -15,6 +15,7 @@ from . import releases
 @suite("upgrade", "the previous release is upgraded, restored and finalized under transactions, also with kill -9", suites.ALL["torn"].prepare)
 def upgrade(options: Options, out: typing.TextIO) -> None:
     tools.run(out, sys.executable, "-m", "unittest", "upgrade.test_upgrade", cwd=tools.COMPAT)
+    tools.run(out, "go", "test", "./torn", cwd=tools.COMPAT / "franz")
     previous = options.previous or releases.build(tools.ROOT, releases.previous(tools.ROOT), tools.CACHE, out)
     options = dataclasses.replace(options.with_rounds(1, 10), previous=previous)
     seconds = 3 * SUITE_SECONDS * (options.rounds + 1)

@@ -169,6 +169,7 @@ func (j job) transact(client *kgo.Client, name string, records []*kgo.Record, en
 func (j job) options() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(strings.Split(j.Bootstrap, ",")...),
+		kgo.Dialer(dial),
 		kgo.ClientID("torn-" + j.Name),
 		kgo.RequestTimeoutOverhead(ms(j.RequestMs)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 250 * time.Millisecond }),

@@ -50,3 +50,11 @@ fn the_wait_fails_when_the_leadership_ends() {
     cluster.on(0, 0, |partition| partition.replica().resign()).unwrap();
     assert_eq!(cluster.until_some(|_| copied.take()), Err(NotEnoughReplicasAfterAppend));
 }
+
+/// An error would make the producer send a batch again that is in the log.
+#[test]
+fn a_partition_leaves_its_shard_only_after_the_wait() {
+    let (mut cluster, copied) = waiting();
+    assert!(cluster.run(0, 0, async |partition| partition.leave(async {}).await.is_some()));
+    assert_eq!(cluster.until_some(|_| copied.take()), Ok(()));
+}

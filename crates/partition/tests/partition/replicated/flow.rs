@@ -1,6 +1,6 @@
 //! Group commit, limits of memory and disk space, and messages that are not valid.
 
-use ailurus_partition::{AppendOutcome, AppendRefusal};
+use ailurus_partition::{AppendOutcome, AppendRefusal, ProducerBudget};
 use ailurus_rpc::Received;
 use ailurus_rt::sim::{Dice, DiskFaults};
 use ailurus_storage::StorageConfig;
@@ -153,4 +153,16 @@ fn a_follower_with_a_full_disk_deletes_what_the_leader_has_deleted() {
     cluster.until(|cluster| cluster.replica(2, 0).log_start().0 == 30);
     cluster.world.disk(cluster.machine(2)).set_faults(DiskFaults::default());
     assert!(cluster.agreed(0).records.into_keys().eq(35..40));
+}
+
+#[test]
+fn a_full_budget_of_producers_recognizes_the_retries_of_all_that_fit() {
+    let mut cluster = Cluster::new(1, Setup::new(Net::ByHand));
+    // Seven producers fit, besides the most recent one.
+    cluster.on(0, 0, |partition| partition.count_producers(&ProducerBudget::new(7 * 400))).unwrap();
+    cluster.produce(0, (0..9).map(|id| Batch::of(id, 0)));
+    for id in 1..9 {
+        assert!(matches!(cluster.try_append(0, 0, &Batch::of(id, 0)), AppendOutcome::Duplicate(_)), "producer {id}");
+    }
+    assert_eq!(cluster.on(0, 0, |partition| partition.describe_producers().len()), Some(8));
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// errRefused is the answer of a broker that is about to start again.
+// errRefused is a refused connection that franz-go treats as temporary.
 type errRefused struct{}
 
 func (errRefused) Error() string   { return "connection refused" }

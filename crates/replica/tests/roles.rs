@@ -293,7 +293,7 @@ fn a_refounded_log_continues_after_its_offload() {
     }
 }
 
-/// A log that counted too few would be refounded again at each start, and lose its other members.
+/// With too low a count, a log would be refounded again at each start, and lose its other members.
 #[test]
 fn a_log_counts_each_refounding_once() {
     with_replica(LogConfig::default(), |replica| async move {

@@ -158,7 +158,7 @@ fn a_follower_with_a_full_disk_deletes_what_the_leader_has_deleted() {
 #[test]
 fn a_full_budget_of_producers_recognizes_the_retries_of_all_that_fit() {
     let mut cluster = Cluster::new(1, Setup::new(Net::ByHand));
-    // Seven producers fit, besides the most recent one.
+    // A producer counts as 400 bytes. So seven fit, besides the most recent one.
     cluster.on(0, 0, |partition| partition.count_producers(&ProducerBudget::new(7 * 400))).unwrap();
     cluster.produce(0, (0..9).map(|id| Batch::of(id, 0)));
     for id in 1..9 {

@@ -1,7 +1,7 @@
 //! All replicas have one log start, which only rises (S21).
 
 use ailurus_model::Offset;
-use ailurus_partition::DeletionRefusal;
+use ailurus_partition::{DeletionRefusal, IsolationLevel, PartitionReadError};
 use ailurus_replica::{ProgressEntry, ProgressKind};
 use ailurus_rt::sim::DiskFaults;
 use ailurus_storage::LogConfig;
@@ -198,4 +198,12 @@ fn a_deletion_ends_at_the_high_watermark() {
     delete(None).unwrap();
     cluster.until(|cluster| (0..3).all(|node| start(cluster, node) == 30));
     assert!(cluster.agreed(0).records.into_keys().eq([30]));
+}
+
+#[test]
+fn a_leader_tells_a_reader_of_deleted_records_that_it_is_out_of_range() {
+    let mut cluster = filled(Setup::new(Net::ByHand));
+    cluster.delete_records(0, 10);
+    let read = cluster.run(0, 0, async |one| one.read(Offset(9), IsolationLevel::ReadUncommitted, 1, true).await);
+    assert!(matches!(read, Err(PartitionReadError::OutOfRange)));
 }

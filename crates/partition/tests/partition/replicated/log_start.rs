@@ -201,9 +201,11 @@ fn a_deletion_ends_at_the_high_watermark() {
 }
 
 #[test]
-fn a_leader_tells_a_reader_of_deleted_records_that_it_is_out_of_range() {
+fn offsets_before_and_after_the_log_of_a_leader_are_out_of_range() {
     let mut cluster = filled(Setup::new(Net::ByHand));
     cluster.delete_records(0, 10);
-    let read = cluster.run(0, 0, async |one| one.read(Offset(9), IsolationLevel::ReadUncommitted, 1, true).await);
-    assert!(matches!(read, Err(PartitionReadError::OutOfRange)));
+    for from in [Offset(9), Offset(31)] {
+        let read = cluster.run(0, 0, async move |one| one.read(from, IsolationLevel::ReadUncommitted, 1, true).await);
+        assert!(matches!(read, Err(PartitionReadError::OutOfRange)), "offset {from}");
+    }
 }

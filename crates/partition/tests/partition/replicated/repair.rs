@@ -114,6 +114,7 @@ fn damage_is_repaired_from_replicas_that_have_not_drained_the_records() {
     let mut setup = Setup::new(Net::ByHand);
     let drain_idle = std::mem::replace(&mut setup.storage.drain_idle, 3600 * SECOND);
     let mut cluster = Cluster::new(1, setup);
+    // Only broker 2 gets the usual time back, and so writes the records to a segment.
     cluster.setup.storage.drain_idle = drain_idle;
     cluster.restart(2);
     cluster.produce(0, (0..3).map(|number| Batch { value_bytes: 8, ..Batch::plain(number) }));

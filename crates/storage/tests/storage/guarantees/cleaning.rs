@@ -199,6 +199,28 @@ fn retention_uses_the_timestamps_of_records() {
 }
 
 #[test]
+fn an_expired_tail_stays_behind_a_segment_that_has_not_expired() {
+    sim(3, DiskFaults::default())
+        .run(|| async {
+            let config = StorageConfig { clean_interval: SECOND, drain_idle: 10 * SECOND, ..tiny() };
+            let (_dir, storage, _) = open_with(config).await.expect("it opens");
+            let log = storage.create_log(id(1), LogConfig { segment_bytes: 1000, ..LogConfig::keeping() }).await;
+            let log = log.expect("it is created");
+            let (old_ms, young_ms) = (rt::unix_ms() - 7_200_000, rt::unix_ms());
+            for timestamp in [old_ms, young_ms] {
+                write(&log, timestamp, "in a segment", Some(&"v".repeat(1000))).await;
+                until(|| log.segments_end().offset == log.end_offset()).await;
+            }
+            write(&log, old_ms, "in the tail", None).await;
+            log.set_config(delete_after(3_600_000));
+            until(|| log.log_start().offset.0 > 0).await;
+            assert_eq!(Vec::from_iter(records(&log).await.into_iter().map(|(offset, ..)| offset)), [1, 2]);
+            storage.shutdown().await;
+        })
+        .finished();
+}
+
+#[test]
 fn retention_by_size_includes_the_tail() {
     sim(4, DiskFaults::default())
         .run(|| async {

@@ -110,7 +110,7 @@ impl RemoteSegmentBuilder {
         self.base
     }
 
-    /// Lets records without a timestamp keep the age that they have in `row`.
+    /// Dates blocks without timestamps no earlier than the newest record of `row`.
     pub fn inherit_age(&mut self, row: &TierRow) {
         self.now_ms = self.now_ms.max(row.youngest_ms);
     }

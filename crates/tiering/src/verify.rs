@@ -89,7 +89,7 @@ pub async fn partition(
         let mut found = TierVerification::default();
         // An object may leave the list while it is read, so only a problem that repeats counts.
         for _ in 0..2 {
-            let Some(root) = partition.remote().root() else { break };
+            let Some(root) = partition.remote().root() else { return Ok(TierVerification::default()) };
             let local_start = partition.local_start();
             found = ailurus_tier::verify(tiering.store(), &root, from, tiering.sizes.object_bytes as u64).await?;
             if found.next.is_none() && root.end() < local_start {
@@ -102,6 +102,10 @@ pub async fn partition(
             if found.problems.is_empty() {
                 break;
             }
+        }
+        // A former leader's list may name objects that were retired since.
+        if !found.problems.is_empty() && !partition.is_leader() {
+            return Err(VerifyError::NotLeader);
         }
         partition.remote().note_verified(from..found.next.unwrap_or(Offset(i64::MAX)), &found.damage).await?;
         Ok(found)

@@ -45,9 +45,18 @@ impl<'a> RemoteTier<'a> {
         self.damage_list().map_or_else(Vec::new, |list| list.iter().map(retained).collect())
     }
 
-    /// Remembers the damage that `error` reports, if it reports any.
+    /// Returns whether `error` names an object that a sweep may have deleted during the read,
+    /// because its records were deleted or this replica has stopped leading.
+    pub fn is_outdated(self, error: &TierError) -> bool {
+        let TierError::Damaged { offsets, .. } = error else { return false };
+        !self.partition.is_leader() || self.offsets().is_none_or(|listed| offsets.end <= listed.start)
+    }
+
+    /// Remembers the damage that `error` reports, unless the error is outdated.
     pub fn note_error(self, error: &TierError) {
-        if let Some(mut list) = self.damage_list() {
+        if !self.is_outdated(error)
+            && let Some(mut list) = self.damage_list()
+        {
             list.note_error(self.partition.id(), self.partition.leader_epoch(), error);
         }
     }

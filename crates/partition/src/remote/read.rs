@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use ailurus_model::Offset;
 use ailurus_record::clear_codec_if_empty;
+use ailurus_replica::ReplicaRole;
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
 use ailurus_tier::{RemoteBatch, TierError, TierRoot, TierTree};
@@ -173,8 +174,9 @@ impl<'a> RemoteTier<'a> {
                             loaded.remove(0);
                         }
                     }
-                    // The object may have left the list, and was deleted then.
-                    Err(TierError::Damaged { .. }) if TierEntry::committed(&replica) != entry => {}
+                    // The object may have left this list or a new leader's, and was deleted then.
+                    Err(TierError::Damaged { .. })
+                        if replica.role() != ReplicaRole::Leader || TierEntry::committed(&replica) != entry => {}
                     Err(error) => {
                         remote.damage.borrow_mut().note_error(root.partition(), replica.term(), &error);
                         remote.failed.borrow_mut().push((offset, rt::now(), error));

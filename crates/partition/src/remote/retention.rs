@@ -8,6 +8,7 @@ use ailurus_tier::{ObjectName, TierError, TierRoot, TierRow, TierTree};
 
 use super::RemoteTier;
 use super::entry::TierEntry;
+use super::state::RemoteState;
 
 impl RemoteTier<'_> {
     /// Deletes the records that `retention.ms` and `retention.bytes` no longer keep. Records that
@@ -16,9 +17,19 @@ impl RemoteTier<'_> {
     /// # Errors
     /// [`TierError`].
     pub async fn retain(self, now_ms: i64) -> Result<(), TierError> {
-        let (config, Ok((remote, root))) = (self.partition.config(), self.readable()) else { return Ok(()) };
+        let Ok((remote, root)) = self.readable() else { return Ok(()) };
+        let is_rewritten = || self.root().is_some_and(|current| current.compaction() != root.compaction());
+        match self.retain_in(remote, &root, now_ms).await {
+            // The next round reads the current list.
+            Err(error @ TierError::Damaged { .. }) if self.is_outdated(&error) || is_rewritten() => Ok(()),
+            result => result,
+        }
+    }
+
+    async fn retain_in(self, remote: &RemoteState, root: &TierRoot, now_ms: i64) -> Result<(), TierError> {
+        let config = self.partition.config();
         let Some(last) = root.rows().last().filter(|_| config.cleanup_policy.delete) else { return Ok(()) };
-        let tree = TierTree::new(&root, &remote.cache);
+        let tree = TierTree::new(root, &remote.cache);
         let limit_bytes = u64::try_from(config.retention_bytes).unwrap_or(u64::MAX);
         let mut total_bytes = last.bytes_through();
         if config.remote_log_copy_disable && config.retention_bytes >= 0 {

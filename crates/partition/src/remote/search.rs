@@ -37,7 +37,7 @@ impl RemoteTier<'_> {
         self.search(async |tree| find_max_timestamp(tree, offsets.clone(), least).await).await
     }
 
-    /// Runs `search`, and repeats it if it has met an object that has left the list meanwhile.
+    /// Runs `search`, and repeats it if it has met an object that may have left the list meanwhile.
     async fn search(
         self,
         search: impl AsyncFn(TierTree<'_>) -> Result<Option<OffsetAt>, TierError>,
@@ -47,7 +47,8 @@ impl RemoteTier<'_> {
             loop {
                 let (remote, root) = self.readable()?;
                 match search(TierTree::new(&root, &remote.cache)).await {
-                    Err(TierError::Damaged { .. }) if self.root().as_ref() != Some(&root) => {}
+                    Err(TierError::Damaged { .. })
+                        if !self.partition.is_leader() || self.root().as_ref() != Some(&root) => {}
                     found => return found.map_err(|error| self.read_error(&error)),
                 }
             }

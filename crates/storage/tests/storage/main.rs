@@ -4,3 +4,4 @@ mod copy;
 mod corpus;
 mod crash;
 mod guarantees;
+mod logged;

@@ -48,6 +48,7 @@ pub(super) async fn run(cluster: Rc<TieringShard>, tiering: Rc<Tiering>) {
             {
                 match repair(&cluster, &tiering, &partition, offset, RepairMode::Repair, &mut search).await {
                     Ok(_) | Err(UploadError::Outdated) => {}
+                    Err(UploadError::Tier(error)) if partition.remote().is_outdated(&error) => {}
                     Err(error) => {
                         let name = status::name_of(&cluster, partition.id());
                         tiering.note_failure("the repair of an object", &format_args!("{name}: {error}"));

@@ -4,7 +4,10 @@
 mod compaction;
 mod damage;
 mod inspection;
+#[path = "../../../../storage/tests/storage/logged.rs"]
+mod logged;
 mod mistakes;
+mod overtaken;
 mod rebuild;
 mod restore;
 mod resumption;

@@ -279,6 +279,16 @@ mod tests {
     }
 
     #[test]
+    fn an_entry_without_objects_does_not_shorten_the_delay_of_a_later_object() {
+        for (is_complete, age_ms) in [(true, 0), (false, 900)] {
+            let (mut retired, object) = (RetiredObjects::new(0), Retired::UpTo(PARTITION, Offset(5)));
+            retired.retire(object, 100);
+            (0..IDLE_SWEEPS_MAX + 2).for_each(|_| retired.end(100, is_complete));
+            assert_eq!(retired.retire(object, 1000), age_ms);
+        }
+    }
+
+    #[test]
     fn an_expired_object_has_the_time_of_the_sweep_that_first_covered_it() {
         let (mut retired, up_to) = (RetiredObjects::new(0), |base| Retired::UpTo(PARTITION, Offset(base)));
         assert_eq!([10, 0].map(|base| retired.retire(up_to(base), 100)), [0, 0]);

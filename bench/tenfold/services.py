@@ -10,7 +10,7 @@ from lakes.plan import total
 from registries.plan import Connection
 
 from .client import DEADLINE_SECONDS
-from .trial import Trial, until
+from .trial import Trial, until, wait_drained
 
 
 class Data(typing.NamedTuple):
@@ -64,6 +64,7 @@ def tier(shape: str, trial: Trial) -> None:
     client, data = trial.start({"remote.storage.url": trial.folder().as_uri()}), SHAPES[shape](trial)
     client.create(data.topics, data.partitions)
     client.fill(*data)
+    wait_drained(client.broker)
     with trial.measure("upload"):
         client.configure(data.topics, "remote.storage.enable", "true")
         trial.command(client.broker, "storage", "upload")
@@ -80,9 +81,11 @@ def mirror(shape: str, trial: Trial) -> None:
     source, target, data = trial.start(), trial.start(), SHAPES[shape](trial)
     source.create(data.topics, data.partitions)
     source.fill(*data)
+    wait_drained(source.broker)
     with trial.measure("copy"):
         trial.command(target.broker, "mirror", "create", "old", "--from", source.broker.address, "--topics", "data*")
         until("the mirror has all records", lambda: target.ends(data.topics, data.partitions) == {data.records})
+        wait_drained(target.broker)
     with trial.measure("verify"):
         trial.command(target.broker, "mirror", "verify", "old")
     with trial.measure("promote"):
@@ -95,6 +98,7 @@ def table(shape: str, trial: Trial) -> None:
     client = trial.start({"iceberg.storage.url": trial.folder().as_uri(), "iceberg.listener": f"127.0.0.1:{port}"})
     client.create(data.topics, data.partitions, {"iceberg.target.lag.ms": "2000"})
     client.fill(*data)
+    wait_drained(client.broker)
 
     def wait_covered(topic: str) -> None:
         path = f"/v1/namespaces/kafka/tables/{topic}"

@@ -7,6 +7,7 @@ import shutil
 import tempfile
 import time
 import typing
+import urllib.request
 from collections.abc import Callable, Iterator, Sequence
 
 import probe
@@ -113,6 +114,19 @@ class Trial(contextlib.ExitStack):
             return self._cpu_seconds() - before < IDLE_SHARE * IDLE_SECONDS
 
         checks.until("the brokers are idle", is_idle, DEADLINE_SECONDS)
+
+
+def wait_drained(broker: brokers.Process) -> None:
+    """Waits until the broker has moved all records to segments.
+
+    It does so some seconds after the last write. Without this wait, only a long operation would include that cost.
+    """
+
+    def is_drained() -> bool:
+        with urllib.request.urlopen(f"http://{broker.host}:{broker.admin_port}/metrics", timeout=DEADLINE_SECONDS) as answer:
+            return {float(line.split()[-1]) for line in answer if line.startswith(b"ailurus_tail_bytes{")} == {0}
+
+    checks.until("the records are in segments", is_drained, DEADLINE_SECONDS, sleep=lambda _: time.sleep(2))
 
 
 def until(what: str, condition: Callable[[], object]) -> None:

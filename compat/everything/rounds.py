@@ -4,6 +4,8 @@ import collections
 import concurrent.futures
 import contextlib
 import functools
+import json
+import pathlib
 import random
 import shutil
 import signal
@@ -14,7 +16,16 @@ from upgrade.fleet import say
 
 from .clients import Load
 from .delay import DelayLine
-from .sites import EVENTS, MIRROR, SHARE_GROUP, STREAMS_GROUP, TOPICS, Site
+from .sites import (
+    EVENTS,
+    MIRROR,
+    ON_DISK,
+    PASS_SECONDS,
+    SHARE_GROUP,
+    STREAMS_GROUP,
+    TOPICS,
+    Site,
+)
 
 #: The names of the methods that cause faults.
 FAULTS = ["kill", "kill_all", "pause", "cut", "full_disk", "lost_disk"]
@@ -48,6 +59,26 @@ class Rounds:
 
     def play(self, fault: str) -> None:
         """Plays one round. Each writer must continue while the fault lasts."""
+        has_tables = "streams" in self._load.clients
+        with self._keeping_tombstones() if has_tables and fault == "full_disk" else contextlib.nullcontext():
+            self._play(fault)
+
+    @contextlib.contextmanager
+    def _keeping_tombstones(self) -> Iterator[None]:
+        """Keeps the tombstones that a full disk releases to compaction, until the table has them."""
+        source, setting = self._source, "delete.retention.ms"
+        source.ask("topic", "alter", ON_DISK, "--set", f"{setting}={2 * PASS_SECONDS * 1000}")
+        yield
+        described = source.until_reported(f"{ON_DISK} has its ends", DESCRIBE, lambda it: None not in _ends(it))
+
+        def has_reached(status: typing.Any) -> bool:
+            covered = _covered(status)
+            return all(covered.get(partition, 0) >= end for partition, end in enumerate(_ends(described)))
+
+        source.until_reported(f"the table of {ON_DISK} reaches {_ends(described)}", ["table", "describe", ON_DISK], has_reached, PASS_SECONDS)
+        source.ask("topic", "alter", ON_DISK, "--set", f"{setting}={TOPICS[ON_DISK][setting]}")
+
+    def _play(self, fault: str) -> None:
         source = self._source
         described = source.until_reported("the events have a leader", DESCRIBE, _leaders)
         # The leader of a partition of the events has a part in most features.
@@ -147,6 +178,20 @@ def _partitions(described: typing.Any, topic: str) -> typing.Any:
 
 def _leaders(described: typing.Any) -> list[int]:
     return [each["leader"] for each in _partitions(described, EVENTS) if each["leader"] in each["replicas"]]
+
+
+def _ends(described: typing.Any) -> list[typing.Any]:
+    return [each["end"] for each in _partitions(described, ON_DISK)]
+
+
+def _covered(status: typing.Any) -> dict[int, int]:
+    """Returns the first offset that a table lacks, for each partition that it has begun."""
+    if not status["metadata_location"]:
+        return {}
+    metadata = json.loads(pathlib.Path(status["metadata_location"].removeprefix("file://")).read_bytes())
+    current = next(each for each in metadata["snapshots"] if each["snapshot-id"] == metadata["current-snapshot-id"])
+    positions = json.loads(current["summary"]["ailurus.progress"])["partitions"]
+    return {partition: position[0] for partition, position in enumerate(positions) if position}
 
 
 def _committed(described: typing.Any) -> int:

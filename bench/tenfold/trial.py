@@ -121,6 +121,7 @@ def wait_drained(broker: brokers.Process) -> None:
 
     It does so some seconds after the last write. Without this wait, only a long operation would include that cost.
     """
+    assert isinstance(broker, subjects.Ailurus), "a trial starts no other broker"
 
     def is_drained() -> bool:
         with urllib.request.urlopen(f"http://{broker.host}:{broker.admin_port}/metrics", timeout=DEADLINE_SECONDS) as answer:

@@ -35,6 +35,9 @@ UNREADABLE = re.compile(
 #: retention, although no write has failed. A real failure has a line of its own, "partition is
 #: offline". It logs the second while the registry's records are on their way from the object store.
 FALSE_ALARM = re.compile(r"(a log could not be cleaned .* is offline after a failed write|coordinator state could not be loaded .* failed: Pending)$")
+#: Both releases answer so if a log leaves its shard while another broker copies from it. If the log
+#: has failed instead, its own broker logs "partition is offline".
+SOURCE_HAS_MOVED = "the other replica cannot provide the entries: the log is offline"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -252,7 +255,7 @@ class Fleet:
 
 def unreadable(lines: Iterable[str]) -> list[str]:
     """Returns the lines of a broker's log that report something that it does not understand."""
-    return [line for line in lines if UNREADABLE.search(line) and not FALSE_ALARM.search(line)]
+    return [line for line in lines if UNREADABLE.search(line.removesuffix(SOURCE_HAS_MOVED)) and not FALSE_ALARM.search(line)]
 
 
 def say(text: str) -> None:

@@ -95,5 +95,11 @@ class Logs(unittest.TestCase):
         loading = "ERROR ailurus_stm::runtime: coordinator state could not be loaded and will be tried again error=reading at offset 0 failed:"
         self.assertEqual(fleet.unreadable([f"{loading} Pending", f"{loading} Storage"]), [f"{loading} Storage"])
 
+    def test_a_copy_may_find_that_its_source_has_moved(self) -> None:
+        copying = "WARN ailurus_replica::host: records cannot be copied from another broker yet partition=a-1 error="
+        refused = f"{copying}the other replica cannot provide the entries:"
+        real = [f"{copying}the log is offline", f"{refused} offsets 1 to 2 are damaged"]
+        self.assertEqual(fleet.unreadable([f"{refused} the log is offline", *real]), real)
+
     def test_the_absence_of_a_broker_is_no_complaint(self) -> None:
         self.assertEqual(fleet.unreadable(["WARN ailurus_cluster::events: broker is unreachable broker=2"]), [])

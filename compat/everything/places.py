@@ -90,8 +90,7 @@ class Places:
     def check_restore(self, source: Site, restored: Site) -> None:
         """Kills the source for good. The readers of the new cluster need its restored users and ACLs."""
         source.ask_slowly("storage", "upload")
-        report = source.ask_slowly("storage", "verify")
-        require(report["sound"], f"the store is not sound: {report}")
+        source.check_store()
         source.kill(*source.running)
         restored.start_stopped()
         restored.ask_slowly("storage", "restore", "--force", "--yes", "--set", "iceberg.mode=none")

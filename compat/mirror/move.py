@@ -105,7 +105,8 @@ class Move:
         settings = {totals.INPUT: None, totals.OUTPUT: None, TRIMMED: None, TRANSACTIONAL: None, COMPACTED: COMPACTION}
         with concurrent.futures.ThreadPoolExecutor(len(settings)) as pool:
             list(pool.map(lambda topic: source.create(topic, TOPICS[topic], settings[topic]), settings))
-        self._application = stack.enter_context(totals.start(source, self._folder))
+        # After the kill of a broker, Kafka can answer EndTxn with UNKNOWN_SERVER_ERROR.
+        self._application = stack.enter_context(totals.start(source, self._folder, "replace-thread"))
         source.create(CLEANED, TOPICS[CLEANED], CLEANING, only_on=SURVIVOR)
         self.writers, self.amounts = Writers(source), totals.Amounts(source)
         read = source.partitions(TRIMMED, TRANSACTIONAL, CLEANED)
@@ -207,7 +208,7 @@ class Move:
 
     def resume_groups(self) -> None:
         """Each group gets the record after its last commit on the source."""
-        self._application = self._stack.enter_context(totals.start(self.target, self._folder))
+        self._application = self._stack.enter_context(totals.start(self.target, self._folder, "exit"))
         self._advance_groups(self.target, 2)
 
     def write_again(self) -> None:

@@ -2,6 +2,7 @@
 
 import collections
 import pathlib
+import typing
 
 from confluent_kafka import Producer  # type: ignore[import-not-found]
 from driver import scenarios
@@ -14,9 +15,9 @@ GROUP, INPUT, OUTPUT, CHANGELOG = "totals", "amounts", "sums", "totals-sums-chan
 PARTITIONS, ACCOUNTS = 2, 11
 
 
-def start(side: Side, folder: pathlib.Path) -> scenarios.Program:
+def start(side: Side, folder: pathlib.Path, on_error: typing.Literal["exit", "replace-thread"]) -> scenarios.Program:
     """Starts the application with the brokers of one side."""
-    return scenarios.Program(f"mirror.totals-{side.name}", "mirror-streams", "-Xmx128m", "Totals", side.cluster.bootstrap, folder)
+    return scenarios.Program(f"mirror.totals-{side.name}", "mirror-streams", "-Xmx128m", "Totals", side.cluster.bootstrap, folder, on_error)
 
 
 class Amounts:

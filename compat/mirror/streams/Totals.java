@@ -11,8 +11,9 @@ import org.apache.kafka.streams.state.Stores;
  * Adds the numbers in the topic {@code amounts} by key, exactly once, and writes each intermediate
  * sum to {@code sums}.
  *
- * <p>The arguments are the addresses of the brokers and a folder. The store is in memory, so each
- * start restores it from the changelog. SIGTERM ends the application in an orderly way.
+ * <p>The arguments are the addresses of the brokers, a folder, and what a fatal error does:
+ * {@code exit} or {@code replace-thread}. The store is in memory, so each start restores it from the
+ * changelog. SIGTERM ends the application in an orderly way.
  */
 public final class Totals {
     public static void main(String[] arguments) {
@@ -23,10 +24,13 @@ public final class Totals {
             .toStream()
             .to("sums");
         KafkaStreams streams = new KafkaStreams(builder.build(), settings(arguments[0], arguments[1]));
+        boolean replacesThread = arguments[2].equals("replace-thread");
         streams.setUncaughtExceptionHandler(failure -> {
             failure.printStackTrace();
-            Runtime.getRuntime().halt(1);
-            return StreamThreadExceptionResponse.SHUTDOWN_CLIENT;
+            if (!replacesThread) {
+                Runtime.getRuntime().halt(1);
+            }
+            return StreamThreadExceptionResponse.REPLACE_THREAD;
         });
         Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofSeconds(60))));
         streams.start();

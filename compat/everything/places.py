@@ -90,7 +90,8 @@ class Places:
     def check_restore(self, source: Site, restored: Site) -> None:
         """Kills the source for good. The readers of the new cluster need its restored users and ACLs."""
         source.ask_slowly("storage", "upload")
-        source.check_store()
+        report = source.ask_slowly("storage", "verify")
+        require(report["sound"], f"the store is not sound: {report}")
         source.kill(*source.running)
         restored.start_stopped()
         restored.ask_slowly("storage", "restore", "--force", "--yes", "--set", "iceberg.mode=none")

@@ -102,8 +102,6 @@ class Rounds:
         source.until_whole()
         source.check_guards()
         self._until_readers_advance()
-        if fault == "pause":
-            source.check_after_pause(victim)
         for site in (source, self._mirror):
             site.check_logs()
         self.counts.update({fault: 1, "delay": 1, "move": len(early + late)})

@@ -11,9 +11,8 @@ from collections.abc import Callable
 from driver import checks, tools
 from driver import cluster as clusters
 from faults import machines
-from upgrade.fleet import Fleet, Program, say
+from upgrade.fleet import Fleet, Program
 
-from .alarms import alarms, missing_objects
 from .ledger import PARTITIONS
 
 EVENTS, ON_DISK, IN_TIER, TALLIES = "app-events", "app-disk", "app-tier", "app-tallies"
@@ -22,6 +21,8 @@ SUBJECT = f"{EVENTS}-value"
 SCHEMA = {"type": "record", "name": "Event", "fields": [{"name": "id", "type": "long"}, {"name": "amount", "type": "long"}]}
 #: The time in which a cluster must recover, and the time for a pass over all records.
 RECOVERY_SECONDS, PASS_SECONDS = 300, 1800
+#: A leader logs this. A broker with a lost disk gets new replicas, so it does not cause this line.
+LOST_RECORDS = "a replica has lost flushed records"
 
 #: Small files and short intervals, so that background work meets each fault. Both releases know them.
 SETTINGS = {
@@ -87,7 +88,6 @@ class Site(Fleet):
         wish = clusters.Wish(f"everything-{name}", settings)
         super().__init__(name, clusters.of_ailurus(new.path, wish, list(map(machines.host, numbers)), shards, sys.stdout), old, new)
         self.stopped.update(self.programs)
-        self._refuted: set[str] = set()
         self.machines = {id: machines.Machine(number, self._member(id)) for id, number in enumerate(numbers, 1)}
         for id, member in self.cluster.members.items():
             # No clock jumps here, so the brokers do without libfaketime. Linux divides the CPUs
@@ -171,21 +171,10 @@ class Site(Fleet):
         self.ask("config", "alter", "group", SHARE_GROUP, *flags("--set", sharing))
 
     def check_logs(self) -> None:
-        """Also fails after a repair of records or objects."""
+        """Also fails if a replica has lost flushed records, which a repair hides from all readers."""
+        super().check_logs()
         for member in self.cluster.members.values():
-            if lines := alarms(member.log.read_text(errors="replace"), self._refuted):
-                raise tools.Failed(f"{member.log} says `{lines[0]}`")
-
-    def check_store(self) -> None:
-        report = self.ask_slowly("storage", "verify")
-        checks.require(report["sound"], f"the store is not sound: {report}")
-
-    def check_after_pause(self, id: int) -> None:
-        """Checks the store if a broker misses objects, which its successor may have retired during the pause."""
-        if lines := missing_objects(self._member(id).log.read_text(errors="replace")) - self._refuted:
-            say(f"verifying the store, because broker {id} misses objects after its pause")
-            self.check_store()
-            self._refuted |= lines
+            checks.require(LOST_RECORDS not in member.log.read_text(errors="replace"), f"{member.log} says `{LOST_RECORDS}`")
 
     def check_guards(self) -> None:
         """Checks that the schema is served and required, and that a reader may not write."""

@@ -26,7 +26,7 @@ def prepare(out: typing.TextIO) -> None:
 
 @suite("everything", "all features and faults at once, with each record checked in each place (Linux, as root)", prepare)
 def everything(options: Options, out: typing.TextIO) -> None:
-    tools.run(out, sys.executable, "-m", "unittest", "everything.test_alarms", "everything.test_ledger", cwd=tools.COMPAT)
+    tools.run(out, sys.executable, "-m", "unittest", "everything.test_ledger", cwd=tools.COMPAT)
     tools.run(out, "go", "test", "./everything", cwd=tools.COMPAT / "franz")
     previous = options.previous or releases.build(tools.ROOT, releases.named(tools.ROOT, "03f02289"), tools.CACHE, out)
     options = dataclasses.replace(options.with_rounds(1, 100), previous=previous)

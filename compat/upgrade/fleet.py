@@ -35,8 +35,8 @@ UNREADABLE = re.compile(
 #: retention, although no write has failed. A real failure has a line of its own, "partition is
 #: offline". It logs the second while the registry's records are on their way from the object store.
 FALSE_ALARM = re.compile(r"(a log could not be cleaned .* is offline after a failed write|coordinator state could not be loaded .* failed: Pending)$")
-#: Both releases answer so if a log leaves its shard while another broker copies from it. If the log
-#: has failed instead, its own broker logs "partition is offline".
+#: Both releases give this answer if a log leaves its shard while another broker copies from it. If
+#: the log has failed instead, its own broker logs "partition is offline".
 SOURCE_HAS_MOVED = "the other replica cannot provide the entries: the log is offline"
 
 

@@ -31,7 +31,7 @@ pub(super) async fn run(cluster: Rc<ClusterShard>, tiering: Rc<Tiering>) {
             let Some(rules) = rules::compaction_rules(&partition.config(), &cluster.settings()) else { continue };
             match compact(&cluster, &tiering, &partition, rules).await {
                 Ok(()) | Err(UploadError::Outdated) => {}
-                Err(UploadError::Tier(error)) if partition.remote().is_outdated(&error) => {}
+                Err(UploadError::Tier(error)) if partition.remote().is_outdated(&error).await => {}
                 Err(error) => {
                     let name = status::name_of(&cluster, partition.id());
                     tiering.note_failure("a compaction in the object store", &format_args!("{name}: {error}"));

@@ -109,7 +109,7 @@ impl Uploader {
             match self.write_own(&upload, kind).await {
                 Ok(()) => {}
                 Err(UploadError::Outdated) => return,
-                Err(UploadError::Tier(error)) if upload.partition().remote().is_outdated(&error) => return,
+                Err(UploadError::Tier(error)) if upload.partition().remote().is_outdated(&error).await => return,
                 Err(error) => {
                     self.note_unreadable(&upload, &error);
                     return rt::sleep(RETRY_MAX).await;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use ailurus_cluster::metadata::state::Topic;
 use ailurus_cluster::store::restore_point::{self, RESTORE_POINTS_FOLDER};
 use ailurus_model::{Offset, ShardId, TopicIdPartition};
+use ailurus_partition::Partition;
 use ailurus_rt::{self as rt, Lane, ObjectStoreError};
 use ailurus_tier::{OWNER_FOLDER, ObjectName, SHARED_FOLDER, TOPICS_FOLDER, read_directory};
 
@@ -86,12 +87,15 @@ pub async fn partition(
         let turn = rt::timeout(TURN_TIME_MAX, tiering.upload_turn()).await;
         let stuck = |_| VerifyError::Stuck(tiering.recent_failure().unwrap_or_else(|| "the store is slow".to_owned()));
         let _turn = turn.map_err(stuck)?;
-        let mut found = TierVerification::default();
-        // An object may leave the list while it is read, so only a problem that repeats counts.
+        let (term, mut found) = (partition.leader_epoch(), TierVerification::default());
+        // Only a problem that repeats counts.
         for _ in 0..2 {
             let Some(root) = partition.remote().root() else { return Ok(TierVerification::default()) };
             let local_start = partition.local_start();
             found = ailurus_tier::verify(tiering.store(), &root, from, tiering.sizes.object_bytes as u64).await?;
+            if partition.remote().root().as_ref() != Some(&root) {
+                drop_retired(&partition, from, &mut found).await?;
+            }
             if found.next.is_none() && root.end() < local_start {
                 found.problems.push(format!(
                     "the offsets {} to {} are in neither tier",
@@ -104,13 +108,31 @@ pub async fn partition(
             }
         }
         // A former leader's list may name objects that were retired since.
-        if !found.problems.is_empty() && !partition.is_leader() {
+        if !found.problems.is_empty() && !partition.remote().confirm_leadership(term).await {
             return Err(VerifyError::NotLeader);
         }
         partition.remote().note_verified(from..found.next.unwrap_or(Offset(i64::MAX)), &found.damage).await?;
         Ok(found)
     };
     cluster.shards().on_async(shard, Lane::Cluster, check).await
+}
+
+/// Removes the damage of objects that have left the list during a verification from `from` on. The
+/// part ends before the first replaced object, so that the next part checks its replacement.
+async fn drop_retired(
+    partition: &Partition,
+    from: Offset,
+    found: &mut TierVerification,
+) -> Result<(), ObjectStoreError> {
+    for damage in std::mem::take(&mut found.damage) {
+        if partition.remote().is_replaced(&damage).await? {
+            found.next = Some(damage.offsets.start.max(from));
+            break;
+        }
+        found.damage.extend((!partition.remote().is_deleted(&damage)).then_some(damage));
+    }
+    found.problems = found.damage.iter().map(ToString::to_string).collect();
+    Ok(())
 }
 
 /// Checks one page of the store's listing. `None` stands for the first one.

@@ -88,6 +88,19 @@ impl Trio {
         });
     }
 
+    /// Runs `work` as a task on the first shard of `broker`, and waits for its end.
+    pub(super) async fn run_on(&self, broker: i32, work: impl AsyncFnOnce(Broker) + 'static) {
+        let (sender, ended) = oneshot::channel();
+        self.enter(broker, move |broker| {
+            let task = async move {
+                work(broker).await;
+                _ = sender.send(());
+            };
+            rt::spawn(rt::TaskClass::Admin, task).detach();
+        });
+        ended.await.unwrap();
+    }
+
     pub(super) fn kill(&self, broker: i32) {
         self.on_machine(broker, World::kill);
     }

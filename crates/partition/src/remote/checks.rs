@@ -45,18 +45,16 @@ impl<'a> RemoteTier<'a> {
         self.damage_list().map_or_else(Vec::new, |list| list.iter().map(retained).collect())
     }
 
-    /// Returns whether `error` names an object that a sweep may have deleted during the read,
-    /// because its records were deleted or this replica has stopped leading.
-    pub fn is_outdated(self, error: &TierError) -> bool {
-        let TierError::Damaged { offsets, .. } = error else { return false };
-        !self.partition.is_leader() || self.offsets().is_none_or(|listed| offsets.end <= listed.start)
+    /// Remembers the damage that `error` reports, unless the error is outdated.
+    pub(super) async fn note_unless_outdated(self, error: &TierError) {
+        if !self.is_outdated(error).await {
+            self.note_error(error);
+        }
     }
 
-    /// Remembers the damage that `error` reports, unless the error is outdated.
+    /// Remembers the damage that `error` reports. The error must not be outdated.
     pub fn note_error(self, error: &TierError) {
-        if !self.is_outdated(error)
-            && let Some(mut list) = self.damage_list()
-        {
+        if let Some(mut list) = self.damage_list() {
             list.note_error(self.partition.id(), self.partition.leader_epoch(), error);
         }
     }
@@ -107,7 +105,10 @@ impl<'a> RemoteTier<'a> {
         }
         let found = examine(store, &root, &place).await?;
         let mut check = SegmentCheck { base: row.base, next: row.end, read_bytes: found.read_bytes, is_recorded: true };
-        // An object that has left the list meanwhile may have been deleted.
+        // This leader or its successor may have retired the object during the read.
+        if !found.damage.is_empty() && !self.confirm_leadership(self.partition.leader_epoch()).await {
+            return Ok(None);
+        }
         let Some(current) = self.root().filter(|root| offset < root.end()) else { return Ok(None) };
         if !found.damage.is_empty() && current != root {
             let tree = TierTree::new(&current, &remote.cache);

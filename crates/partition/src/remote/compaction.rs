@@ -101,8 +101,11 @@ impl RemoteTier<'_> {
             tree.next_block(offset, offset).await?;
         }
         remote.damaged_at.set(None);
-        let due = rules.decide(tree, rt::unix_ms()).await.inspect_err(|error| self.note_error(error))?;
-        Ok(due.and_then(|dirty| self.without_held(dirty)))
+        let due = rules.decide(tree, rt::unix_ms()).await;
+        if let Err(error) = &due {
+            self.note_unless_outdated(error).await;
+        }
+        Ok(due?.and_then(|dirty| self.without_held(dirty)))
     }
 
     /// Returns the part of `dirty` before the held records, or `None` if the pass must wait.
@@ -141,17 +144,19 @@ impl RemoteCompaction {
             awaiting_marker: BTreeSet::new(),
             unread: Unread::default(),
         };
-        pass.read_keys(dirty.start).await.inspect_err(|error| pass.note_damage(error))?;
+        let read = pass.read_keys(dirty.start).await;
+        pass.note_damage(read).await?;
         Ok(pass)
     }
 
-    /// Lets later passes begin only after the damage in `error` is gone. Otherwise each pass would
+    /// Lets later passes begin only after the damage in `result` is gone. Otherwise each pass would
     /// rewrite all objects before the damaged one.
-    fn note_damage(&self, error: &UploadError) {
-        if let UploadError::Tier(error @ TierError::Damaged { offsets, .. }) = error {
-            self.partition.remote().note_error(error);
+    async fn note_damage<T>(&self, result: Result<T, UploadError>) -> Result<T, UploadError> {
+        if let Err(UploadError::Tier(error @ TierError::Damaged { offsets, .. })) = &result {
+            self.partition.remote().note_unless_outdated(error).await;
             self.remote.damaged_at.set(Some(offsets.end.plus(-1)));
         }
+        result
     }
 
     /// Returns whether all objects of the pass were rewritten.
@@ -197,7 +202,8 @@ impl RemoteCompaction {
     /// # Errors
     /// [`UploadError`]. The pass cannot continue.
     pub async fn step(&mut self, sizes: ObjectSizes) -> Result<CompactedSegment, UploadError> {
-        let segment = self.sift(sizes).await.inspect_err(|error| self.note_damage(error))?;
+        let sifted = self.sift(sizes).await;
+        let segment = self.note_damage(sifted).await?;
         let upload = self.until_upload().await?;
         let root = Some(upload.root()).filter(|root| root.start() < segment.end()).ok_or(UploadError::Outdated)?;
         let ends = [segment.base().max(root.start()), segment.end()];

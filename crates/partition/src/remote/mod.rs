@@ -14,11 +14,12 @@
 //! This file has the offsets and the changes of the list. `read` serves fetches, `search` finds
 //! records by time, `upload` fills objects, `compaction` rewrites them, `saving` knows the copies
 //! of the list in the store, and `retention` ends the life of records and objects. `checks` finds
-//! damaged objects, `damage` remembers them, and `repair` replaces them. `entry` has what the log
-//! records, and `state` what is only in memory.
+//! damaged objects, `confirmation` rules out retired ones, `damage` remembers the others, and
+//! `repair` replaces them. `entry` has what the log records, and `state` what is only in memory.
 
 mod checks;
 mod compaction;
+mod confirmation;
 mod damage;
 pub(crate) mod entry;
 mod read;

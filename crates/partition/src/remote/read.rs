@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use ailurus_model::Offset;
 use ailurus_record::clear_codec_if_empty;
-use ailurus_replica::ReplicaRole;
 use ailurus_rt as rt;
 use ailurus_settings::IsolationLevel;
 use ailurus_tier::{RemoteBatch, TierError, TierRoot, TierTree};
 use bytes::Bytes;
 
 use super::RemoteTier;
+use super::confirmation::confirm_leadership;
 use super::entry::TierEntry;
 use super::state::RemoteState;
 use crate::{AbortedTransaction, BatchesRead, PartitionReadError, ReadOutcome};
@@ -162,9 +162,12 @@ impl<'a> RemoteTier<'a> {
         if !loading.contains(&offset) && loading.len() < LOADS_MAX {
             loading.push(offset);
             let (remote, replica) = (remote.clone(), self.replica().clone());
-            let entry = TierEntry::committed(&replica);
+            let (entry, term) = (TierEntry::committed(&replica), replica.term());
             let load = async move {
                 let loaded = TierTree::new(&root, &remote.cache).load(offset).await;
+                // The object may have left this list or a new leader's, and was deleted then.
+                let is_outdated = matches!(loaded, Err(TierError::Damaged { .. }))
+                    && (TierEntry::committed(&replica) != entry || !confirm_leadership(&replica, term).await);
                 remote.loading.borrow_mut().retain(|other| *other != offset);
                 match loaded {
                     Ok(row) => {
@@ -174,11 +177,9 @@ impl<'a> RemoteTier<'a> {
                             loaded.remove(0);
                         }
                     }
-                    // The object may have left this list or a new leader's, and was deleted then.
-                    Err(TierError::Damaged { .. })
-                        if replica.role() != ReplicaRole::Leader || TierEntry::committed(&replica) != entry => {}
+                    Err(_) if is_outdated => {}
                     Err(error) => {
-                        remote.damage.borrow_mut().note_error(root.partition(), replica.term(), &error);
+                        remote.damage.borrow_mut().note_error(root.partition(), term, &error);
                         remote.failed.borrow_mut().push((offset, rt::now(), error));
                     }
                 }

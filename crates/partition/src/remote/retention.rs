@@ -21,7 +21,7 @@ impl RemoteTier<'_> {
         let is_rewritten = || self.root().is_some_and(|current| current.compaction() != root.compaction());
         match self.retain_in(remote, &root, now_ms).await {
             // The next round reads the current list.
-            Err(error @ TierError::Damaged { .. }) if self.is_outdated(&error) || is_rewritten() => Ok(()),
+            Err(error @ TierError::Damaged { .. }) if self.is_outdated(&error).await || is_rewritten() => Ok(()),
             result => result,
         }
     }

@@ -45,10 +45,10 @@ impl RemoteTier<'_> {
         let late = || TierError::Store(ObjectStoreError::Unavailable("a search by time takes too long".to_owned()));
         let attempts = async {
             loop {
-                let (remote, root) = self.readable()?;
+                let ((remote, root), term) = (self.readable()?, self.partition.leader_epoch());
                 match search(TierTree::new(&root, &remote.cache)).await {
                     Err(TierError::Damaged { .. })
-                        if !self.partition.is_leader() || self.root().as_ref() != Some(&root) => {}
+                        if self.root().as_ref() != Some(&root) || !self.confirm_leadership(term).await => {}
                     found => return found.map_err(|error| self.read_error(&error)),
                 }
             }

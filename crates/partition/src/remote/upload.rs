@@ -174,7 +174,7 @@ impl PartitionUpload {
         let row = tree.find_block(from, &|_| true).await?.expect("the list has each offset before its end");
         tree.read_ahead(row.end, self.partition.local_start());
         let block = match tree.block(&row).await {
-            Err(error) if self.partition.remote().is_outdated(&error) => return Err(UploadError::Outdated),
+            Err(error) if self.partition.remote().is_outdated(&error).await => return Err(UploadError::Outdated),
             Err(error @ TierError::Damaged { what, .. }) => {
                 self.partition.remote().note_error(&error);
                 let since = self.remote.damaged_since.get().unwrap_or_else(rt::now);

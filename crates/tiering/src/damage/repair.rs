@@ -48,7 +48,7 @@ pub(super) async fn run(cluster: Rc<TieringShard>, tiering: Rc<Tiering>) {
             {
                 match repair(&cluster, &tiering, &partition, offset, RepairMode::Repair, &mut search).await {
                     Ok(_) | Err(UploadError::Outdated) => {}
-                    Err(UploadError::Tier(error)) if partition.remote().is_outdated(&error) => {}
+                    Err(UploadError::Tier(error)) if partition.remote().is_outdated(&error).await => {}
                     Err(error) => {
                         let name = status::name_of(&cluster, partition.id());
                         tiering.note_failure("the repair of an object", &format_args!("{name}: {error}"));
@@ -140,6 +140,7 @@ async fn skip_known(
     at: Option<Offset>,
     mode: RepairMode,
 ) -> Result<Vec<TierDamage>, UploadError> {
+    let term = partition.leader_epoch();
     if let Some(at) = at.filter(|at| *at >= partition.log_start()) {
         partition.remote().check(at, CheckDepth::Content).await.map_err(TierError::from)?;
     }
@@ -153,6 +154,10 @@ async fn skip_known(
             _ => Vec::new(),
         };
         lost.extend(found);
+    }
+    // A skip that has removed offsets is committed. Any other answer may rest on an old list.
+    if (mode == RepairMode::Plan || lost.is_empty()) && !partition.remote().confirm_leadership(term).await {
+        return Err(UploadError::Outdated);
     }
     // One segment may have several damaged parts, each of which has led to the same plan.
     lost.sort_by_key(|damage| (damage.offsets.start, std::cmp::Reverse(damage.offsets.end)));

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use ailurus_model::Offset;
-use ailurus_tier::{ObjectSizes, UploadKind};
+use ailurus_partition::CheckDepth;
+use ailurus_tier::{ObjectSizes, TierDamage, TierError, UploadKind};
 
 use super::compaction::{COMPACTED, put, read_all, table};
 use super::inspection::verify_all;
@@ -295,6 +296,38 @@ fn a_rewrite_gives_damaged_records_up_only_after_their_repair_has_failed() {
         drop(upload);
         until_lost().await;
         assert!(rewrites(&PartitionUpload::begin(&partition).unwrap()).await);
+    });
+}
+
+#[test]
+fn a_verification_reports_the_records_that_a_rewrite_has_given_up() {
+    with_settings(&[], async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(1).await;
+        until_only_remote(broker, 2).await;
+        let name = objects().remove(0);
+        spoil(&name, REMOVED);
+        fill(100).await;
+        // This is longer than a rewrite waits for an object to return.
+        rt::sleep(Duration::from_secs(90)).await;
+        until("the shared rows are rewritten", async || own_objects().iter().any(|(_, base)| *base == 0)).await;
+        let problems = verify_all(&client()).await.problems;
+        assert!(problems.iter().any(|problem| problem.contains(&name)), "{problems:?}");
+    });
+}
+
+#[test]
+fn the_error_of_a_read_is_outdated_once_its_object_is_repaired() {
+    with_settings(&[], async |broker| {
+        fill_own(broker, ON_BOTH).await;
+        spoil(&own_objects()[0].0, REMOVED);
+        let partition = broker.cluster.local().partition(broker.target("t", 0)).unwrap();
+        partition.remote().check(Offset::ZERO, CheckDepth::Content).await.unwrap();
+        let TierDamage { name, what, offsets, .. } = partition.remote().damage().remove(0).0;
+        let error = TierError::Damaged { name, what, offsets };
+        assert!(!partition.remote().is_outdated(&error).await);
+        until_sound().await;
+        assert!(partition.remote().is_outdated(&error).await);
     });
 }
 

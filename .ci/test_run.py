@@ -65,6 +65,18 @@ class Programs(unittest.TestCase):
         self.assertEqual(used, [[], ["target/ci/bin/ailurus"], ["target/release/ailurus"]])
 
 
+class Limits(unittest.TestCase):
+    def test_only_a_run_of_all_suites_may_outlast_the_limit_of_a_change(self):
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (root / ".ci").mkdir()
+        (root / ".ci/run").write_text(re.sub(r"(?m)^RUN_MAX=\d+", "RUN_MAX=1", RUN.read_text()))
+        (root / ".ci/choose.py").write_text("import sys; print('slow|60|alone|sleep', 2 if sys.argv[1:] else 600)")
+        variables = os.environ | {"CARGO_TARGET_DIR": "target"}
+        for flags, result in [([], "failed: the run has taken 1 s"), (["--all"], "1 passed, 0 failed")]:
+            ended = subprocess.run(["bash", root / ".ci/run", *flags], env=variables, capture_output=True, text=True, check=False)
+            self.assertIn(result, ended.stdout)
+
+
 class Silence(unittest.TestCase):
     def test_a_silent_suite_is_ended(self):
         self.assertEqual(result_of("client", 600), "failed: it hangs")

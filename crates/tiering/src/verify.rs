@@ -88,13 +88,13 @@ pub async fn partition(
         let stuck = |_| VerifyError::Stuck(tiering.recent_failure().unwrap_or_else(|| "the store is slow".to_owned()));
         let _turn = turn.map_err(stuck)?;
         let (term, mut found) = (partition.leader_epoch(), TierVerification::default());
-        // Only a problem that repeats counts.
+        // A fault of the store may pass, so a part with problems is read a second time.
         for _ in 0..2 {
             let Some(root) = partition.remote().root() else { return Ok(TierVerification::default()) };
             let local_start = partition.local_start();
             found = ailurus_tier::verify(tiering.store(), &root, from, tiering.sizes.object_bytes as u64).await?;
             if partition.remote().root().as_ref() != Some(&root) {
-                drop_retired(&partition, from, &mut found).await?;
+                drop_retired(&partition, from, &mut found).await;
             }
             if found.next.is_none() && root.end() < local_start {
                 found.problems.push(format!(
@@ -118,21 +118,16 @@ pub async fn partition(
 }
 
 /// Removes the damage of objects that have left the list during a verification from `from` on. The
-/// part ends before the first replaced object, so that the next part checks its replacement.
-async fn drop_retired(
-    partition: &Partition,
-    from: Offset,
-    found: &mut TierVerification,
-) -> Result<(), ObjectStoreError> {
+/// part ends before the first replaced object, because its replacement may lack records too.
+async fn drop_retired(partition: &Partition, from: Offset, found: &mut TierVerification) {
     for damage in std::mem::take(&mut found.damage) {
-        if partition.remote().is_replaced(&damage).await? {
+        if partition.remote().may_be_replaced(&damage).await {
             found.next = Some(damage.offsets.start.max(from));
             break;
         }
         found.damage.extend((!partition.remote().is_deleted(&damage)).then_some(damage));
     }
     found.problems = found.damage.iter().map(ToString::to_string).collect();
-    Ok(())
 }
 
 /// Checks one page of the store's listing. `None` stands for the first one.

@@ -2,12 +2,13 @@
 //!
 //! An object is damaged only if the partition's list still has it after the read. A leader that was
 //! paused or cut off may have an old list, so a majority must also confirm that it still leads.
+//! A fetch compares the lists after this wait, because a repair may be committed during it.
 
 use std::time::Duration;
 
 use ailurus_model::Term;
 use ailurus_replica::{Replica, ReplicaRole};
-use ailurus_rt::{self as rt, ObjectStoreError};
+use ailurus_rt as rt;
 use ailurus_tier::{TierDamage, TierError, TierRow, TierTree};
 
 use super::RemoteTier;
@@ -20,9 +21,7 @@ impl RemoteTier<'_> {
     /// because its object may have left the list or this replica has stopped leading.
     pub async fn is_outdated(self, error: &TierError) -> bool {
         let (term, Ok(damage)) = (self.partition.leader_epoch(), error.clone().into_damage()) else { return false };
-        self.is_deleted(&damage)
-            || self.is_replaced(&damage).await.unwrap_or(true)
-            || !self.confirm_leadership(term).await
+        !self.confirm_leadership(term).await || self.is_deleted(&damage) || self.may_be_replaced(&damage).await
     }
 
     /// Returns whether a majority confirms that this replica still leads in `term`.
@@ -35,24 +34,20 @@ impl RemoteTier<'_> {
         self.offsets().is_none_or(|listed| damage.offsets.end <= listed.start)
     }
 
-    /// Returns whether the list has another object for the last offset of `damage`. Its other
-    /// offsets may still be unreadable, because a repair can be partial.
-    ///
-    /// # Errors
-    /// The store does not answer.
-    pub async fn is_replaced(self, damage: &TierDamage) -> Result<bool, ObjectStoreError> {
-        let Ok((remote, root)) = self.readable() else { return Ok(false) };
+    /// Returns whether the list has another object for the last offset of `damage`, or whether
+    /// another failure hides that part of the list. A new read then shows what is unreadable.
+    pub async fn may_be_replaced(self, damage: &TierDamage) -> bool {
+        let Ok((remote, root)) = self.readable() else { return false };
         let (tree, last) = (TierTree::new(&root, &remote.cache), damage.offsets.end.plus(-1));
         let is_other = |found: Result<Option<TierRow>, TierError>| match found {
-            Ok(row) => Ok(row.is_some_and(|row| row.object().to_string() != damage.name)),
-            // The replacement may have been retired as well.
-            Err(TierError::Damaged { name, .. }) => Ok(name != damage.name && self.root().as_ref() != Some(&root)),
-            Err(TierError::Store(error)) => Err(error),
+            Ok(row) => row.is_some_and(|row| row.object().to_string() != damage.name),
+            Err(TierError::Damaged { name, .. }) => name != damage.name,
+            Err(TierError::Store(_)) => true,
         };
         // A new segment may have a lost block that still names the old object.
-        Ok(last >= root.start()
-            && is_other(tree.find_segment(last, &|_| true).await)?
-            && is_other(tree.find_block(last, &|_| true).await)?)
+        last >= root.start()
+            && is_other(tree.find_segment(last, &|_| true).await)
+            && is_other(tree.find_block(last, &|_| true).await)
     }
 }
 

@@ -167,7 +167,7 @@ impl<'a> RemoteTier<'a> {
                 let loaded = TierTree::new(&root, &remote.cache).load(offset).await;
                 // The object may have left this list or a new leader's, and was deleted then.
                 let is_outdated = matches!(loaded, Err(TierError::Damaged { .. }))
-                    && (TierEntry::committed(&replica) != entry || !confirm_leadership(&replica, term).await);
+                    && (!confirm_leadership(&replica, term).await || TierEntry::committed(&replica) != entry);
                 remote.loading.borrow_mut().retain(|other| *other != offset);
                 match loaded {
                     Ok(row) => {

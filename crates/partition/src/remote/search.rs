@@ -48,7 +48,7 @@ impl RemoteTier<'_> {
                 let ((remote, root), term) = (self.readable()?, self.partition.leader_epoch());
                 match search(TierTree::new(&root, &remote.cache)).await {
                     Err(TierError::Damaged { .. })
-                        if self.root().as_ref() != Some(&root) || !self.confirm_leadership(term).await => {}
+                        if !self.confirm_leadership(term).await || self.root().as_ref() != Some(&root) => {}
                     found => return found.map_err(|error| self.read_error(&error)),
                 }
             }

@@ -122,7 +122,9 @@ pub async fn skip(
     let moved = || "the partition has moved; try again".to_owned();
     let on_owner = async move |owner: Rc<TieringShard>| {
         let partition = owner.partition(id).filter(|partition| partition.is_leader()).ok_or_else(moved)?;
-        let Some(tiering) = owner.tiering() else { return Ok(Vec::new()) };
+        let Some(tiering) = owner.tiering().filter(|_| partition.remote().offsets().is_some()) else {
+            return Ok(Vec::new());
+        };
         skip_known(&owner, tiering, &partition, at, mode).await.map_err(|error| match error {
             UploadError::Outdated => {
                 tiering.recent_failure().unwrap_or_else(|| "the partition's objects are changing; try again".to_owned())

@@ -3,26 +3,26 @@
 //! Invariants:
 //! - The list of files and all positions change only through the methods of [`SegmentList`], which
 //!   keep its invariants.
-//! - Only the task that holds the writer lock changes files. Readers take no lock. They try again
-//!   if segments were removed or compacted while they waited for the disk. The only file that a
-//!   reader writes is a lost index file.
+//! - Only the task that holds the writer lock changes files. Readers take it only to wait for the
+//!   end of an extension. They try again if segments were removed or compacted while they waited
+//!   for the disk. The only file that a reader writes is a lost index file.
 //! - After a failed write or flush nothing is written until the log is opened again.
 
 use std::cell::{Cell, Ref, RefCell, RefMut};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_base::sync::{Semaphore, Units};
 use ailurus_model::{Offset, ReplicaId};
-use ailurus_rt::{Gate, Pass};
+use ailurus_rt::{File, Gate, Pass};
 
 use super::dir::{SegmentDir, create_log_dir};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
 use super::format::name::SegmentName;
 use super::list::{Segment, SegmentList};
 use super::shard::SegmentShard;
-use super::{LogPosition, SegmentError};
+use super::{DamagedRange, LogPosition, SegmentError};
 
 /// Time to wait for a free file handle in a step that must be completed.
 pub(crate) const HANDLE_RETRY: Duration = Duration::from_millis(200);
@@ -152,6 +152,24 @@ impl SegmentFiles {
     /// Returns `result`. Any error takes the log offline, because its files are then uncertain.
     pub(super) fn fail_on_any<T>(&self, result: Result<T, SegmentError>) -> Result<T, SegmentError> {
         result.inspect_err(|_| self.list.borrow_mut().fail())
+    }
+
+    /// Opens the segment `id`, which begins at `base`, for a reader. If the segment is removed or
+    /// replaced meanwhile, the handle is not cached, so that the disk space is freed.
+    pub(super) async fn open_to_read(&self, id: u64, base: Offset, path: &Path) -> Result<File, SegmentError> {
+        let file = self.shard.file(id, path).await.map_err(SegmentError::io("open", path))?;
+        if !self.list.borrow().has_segment(id, base) {
+            self.shard.forget(id);
+        }
+        Ok(file)
+    }
+
+    /// Records damage that a reader has found in the segment `id`, unless that segment was removed
+    /// or replaced during the read.
+    pub(super) fn note_damage(&self, id: u64, damage: &DamagedRange) {
+        if self.list.borrow().has_id(id) {
+            self.shard.damages.note(self.replica, damage);
+        }
     }
 
     /// Repeats an operation until no segments are removed or compacted while it runs, because the

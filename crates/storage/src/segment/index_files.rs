@@ -50,7 +50,7 @@ impl<'a> IndexFiles<'a> {
         let (path, pinned) = segment.file();
         let file = match pinned {
             Some(file) => file,
-            None => self.files.shard().file(segment.id, &path).await.map_err(SegmentError::io("open", &path))?,
+            None => self.files.open_to_read(segment.id, segment.name.base, &path).await?,
         };
         let head = read_head(&file, &path, FILE_HEADER_LEN, IoClass::Fetch).await?;
         let header = FileHeader::parse(&head, self.files.replica()).and_then(|header| match header.base.offset {

@@ -43,7 +43,8 @@ impl<'a> SegmentChecker<'a> {
     }
 
     /// Checks the header and all frames of a segment, without the batch cache, and records damaged
-    /// records as a reader does. Calls `pace` with the number of bytes after each frame.
+    /// records as a reader does. Calls `pace` with the number of bytes after each frame. The caller
+    /// must not hold the writer lock.
     ///
     /// # Errors
     /// An error of the disk. [`SegmentError::Corrupt`], after the whole file was checked, for
@@ -61,6 +62,11 @@ impl<'a> SegmentChecker<'a> {
             Ok(None) | Err(SegmentError::Damaged(_)) => Ok(()),
             Err(error) => Err(error),
         };
+        if checked.is_err() && self.still_has(segment) {
+            // An extension replaces the file of a growing segment without records before it changes
+            // the list. Wait for the lock, which it holds during both steps.
+            drop(self.files.lock().await);
+        }
         if self.still_has(segment) { checked } else { Ok(()) }
     }
 
@@ -68,7 +74,7 @@ impl<'a> SegmentChecker<'a> {
         let path = &location.path;
         let file = match &location.pinned {
             Some(file) => file.clone(),
-            None => self.files.shard().file(location.id, path).await.map_err(SegmentError::io("open", path))?,
+            None => self.files.open_to_read(location.id, location.base.offset, path).await?,
         };
         let head = read_head(&file, path, FILE_HEADER_LEN, IoClass::Background).await?;
         FileHeader::parse(&head, self.files.replica()).map(drop).map_err(|what| SegmentError::corrupt(path, 0, what))
@@ -125,11 +131,13 @@ impl<'a> SegmentChecker<'a> {
                     Err(SegmentError::Damaged(damage)) => return Ok(vec![*damage]),
                     Err(other) => return Err(other),
                 };
-                let (from, to) = (location.span.from, location.end);
+                let (id, from, to) = (location.id, location.span.from, location.end);
                 let mut damages = Vec::new();
                 self.each_sound(location, &mut damages, async |_| Ok(())).await?;
-                self.files.shard().damages.forget(self.files.replica(), from, to);
-                damages.iter().for_each(|damage| self.files.shard().damages.note(self.files.replica(), damage));
+                if self.files.list().has_id(id) {
+                    self.files.shard().damages.forget(self.files.replica(), from, to);
+                    damages.iter().for_each(|damage| self.files.shard().damages.note(self.files.replica(), damage));
+                }
                 Ok(damages)
             })
             .await

@@ -172,12 +172,14 @@ impl<'a> SegmentCompactor<'a> {
     /// As [`SegmentCompactor::compact`].
     pub(crate) async fn compaction_pays(&self, below: Offset, now_ms: i64) -> Result<bool, SegmentError> {
         let Some(_pass) = self.files.enter() else { return Ok(false) };
-        let (config, closed) = {
-            let list = self.files.list();
-            (list.config().clone(), list.closed().to_vec())
+        let pays = async || {
+            let (config, closed) = {
+                let list = self.files.list();
+                (list.config().clone(), list.closed().to_vec())
+            };
+            Ok(config.compact && plan::plan(&self.compaction_facts(&closed).await?, &config, below, now_ms).is_some())
         };
-        let facts = self.compaction_facts(&closed).await?;
-        Ok(config.compact && plan::plan(&facts, &config, below, now_ms).is_some())
+        self.files.retry_if_changed(pays).await
     }
 
     /// Marks the closed segment at `path` as damaged, so that compaction skips it, and records the

@@ -160,7 +160,8 @@ impl<'a> PieceReader<'a> {
     /// Records damage that [`PieceReader::try_piece`] has returned, once its result is known to be
     /// valid, and returns it as an error.
     pub(crate) fn damaged(&self, damage: DamagedRange) -> SegmentError {
-        self.source.damaged(damage)
+        self.files.shard().damages.note(self.files.replica(), &damage);
+        SegmentError::Damaged(Box::new(damage))
     }
 
     fn out_of_range(&self, from: LogPosition) -> SegmentError {

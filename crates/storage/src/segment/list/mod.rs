@@ -421,6 +421,11 @@ impl SegmentList {
         }
     }
 
+    /// Returns whether the file `id` is still a segment. Takes linear time.
+    pub(crate) fn has_id(&self, id: u64) -> bool {
+        self.growing.iter().map(Growing::id).chain(self.closed.iter().map(|segment| segment.id)).any(|own| own == id)
+    }
+
     /// Returns the places of neighbouring segments in the list of closed segments, if all of them
     /// still exist.
     pub(crate) fn places_of(&self, segments: &[Rc<Segment>]) -> Option<Range<usize>> {

@@ -192,7 +192,7 @@ impl SegmentReader {
                 Some(FrameOrDamage::Frame(walked)) => walked,
                 Some(FrameOrDamage::Damage(damage)) => {
                     let is_before = damage.to <= from.max(damage.from);
-                    match self.source.damaged(damage) {
+                    match self.source.damaged(id, damage) {
                         _ if is_before => continue,
                         error if batches.is_empty() => return Err(error),
                         _ => break,

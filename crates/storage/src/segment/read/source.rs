@@ -157,7 +157,8 @@ impl LocalSource {
         let (summary, index) = match self.indexes().load(segment).await {
             // Without a header and an index file the whole segment is unreadable.
             Err(SegmentError::Corrupt { path, position, what }) => {
-                return Err(self.damaged(DamagedRange { from: segment.name.base, to: end, path, position, what }));
+                let damage = DamagedRange { from: segment.name.base, to: end, path, position, what };
+                return Err(self.damaged(segment.id, damage));
             }
             loaded => loaded?,
         };
@@ -231,7 +232,7 @@ impl LocalSource {
         let SegmentLocation { id, path, pinned, seal, base, limit, gaps, position, span, .. } = location;
         let file = match pinned {
             Some(file) => file,
-            None => self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?,
+            None => self.files.open_to_read(id, base.offset, &path).await?,
         };
         if !self.files.list().has_segment(id, base.offset) {
             // The path may belong to the file that has replaced the segment. All of its frames
@@ -250,18 +251,18 @@ impl LocalSource {
         }
     }
 
-    /// Records the damage and returns it as an error.
-    pub(in crate::segment) fn damaged(&self, damage: DamagedRange) -> SegmentError {
-        self.files.shard().damages.note(self.files.replica(), &damage);
+    /// Returns the damage as an error, and records it unless the segment `id` is gone.
+    pub(in crate::segment) fn damaged(&self, id: u64, damage: DamagedRange) -> SegmentError {
+        self.files.note_damage(id, &damage);
         SegmentError::Damaged(Box::new(damage))
     }
 
-    /// Returns the frame, or records the damage and returns `None`.
-    pub(super) fn frame_or_note_damage(&self, met: FrameOrDamage) -> Option<StoredFrame> {
+    /// Returns the frame, or `None` for damage, which it records unless the segment `id` is gone.
+    pub(super) fn frame_or_note_damage(&self, id: u64, met: FrameOrDamage) -> Option<StoredFrame> {
         match met {
             FrameOrDamage::Frame(walked) => Some(walked),
             FrameOrDamage::Damage(damage) => {
-                self.files.shard().damages.note(self.files.replica(), &damage);
+                self.files.note_damage(id, &damage);
                 None
             }
         }

@@ -71,10 +71,11 @@ impl<'a> TimeSearch<'a> {
             let wanted = |header: &FrameHeader| {
                 header.max_timestamp() >= time && header.end().offset > from && header.batch.is_some()
             };
+            let id = location.id;
             let mut walker = self.source.walk(location, IoClass::Fetch, self.source.read_bytes().1).await?;
             while let Some(met) = walker.meet(wanted).await? {
                 ailurus_rt::yield_if_needed().await;
-                let Some(walked) = self.source.frame_or_note_damage(met) else { continue };
+                let Some(walked) = self.source.frame_or_note_damage(id, met) else { continue };
                 let header = &walked.header;
                 if header.offset >= below {
                     return Ok(None);
@@ -155,10 +156,11 @@ impl<'a> TimeSearch<'a> {
                 None => break,
             };
             at = location.end;
+            let id = location.id;
             let mut walker = self.source.walk(location, IoClass::Fetch, self.source.read_bytes().1).await?;
             while let Some(met) = walker.meet(|header| header.max_timestamp() > max).await? {
                 ailurus_rt::yield_if_needed().await;
-                let Some(walked) = self.source.frame_or_note_damage(met) else { continue };
+                let Some(walked) = self.source.frame_or_note_damage(id, met) else { continue };
                 let header = &walked.header;
                 let (first, end) = (header.offset, header.end().offset);
                 if end <= from || header.max_timestamp() <= max {

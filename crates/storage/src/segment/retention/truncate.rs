@@ -133,9 +133,11 @@ impl<'a> SegmentRetention<'a> {
                 // A damaged segment must be deleted eventually, or the segments after it would stay
                 // forever.
                 Err(SegmentError::Corrupt { .. }) => self.made_behind(&closed[place..]).await,
+                // The revision has changed, so the caller tries again.
+                Err(error) if !self.files.list().has_segment(segment.id, segment.name.base) => return Err(error),
                 Err(error) => {
                     self.files.check_online()?;
-                    tracing::warn!(replica = self.files.replica().0, %error, "cannot read the timestamps of a segment, so it is kept");
+                    tracing::warn!(replica = self.files.replica().0, %error, "retention keeps a segment whose timestamps cannot be read");
                     i64::MAX
                 }
             };

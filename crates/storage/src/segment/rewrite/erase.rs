@@ -125,7 +125,7 @@ impl<'a> PrefixEraser<'a> {
             let walked = match met {
                 FrameOrDamage::Frame(walked) => walked,
                 FrameOrDamage::Damage(damage) if damage.to <= start.offset.max(damage.from) => continue,
-                FrameOrDamage::Damage(damage) => return Err(self.source.damaged(damage)),
+                FrameOrDamage::Damage(damage) => return Err(self.source.damaged(segment.id, damage)),
             };
             let body = match self.sift_before(&walked, start).await {
                 Sieved::Whole => walked.header.body(walked.payload),

@@ -51,7 +51,7 @@ fn config() -> LogConfig {
     LogConfig { segment_bytes: 64 << 10, ..LogConfig::keeping() }
 }
 
-async fn open(checkpoint: Option<&SegmentCheckpoint>) -> Rc<SegmentSet> {
+pub(super) async fn open(checkpoint: Option<&SegmentCheckpoint>) -> Rc<SegmentSet> {
     open_with(config(), checkpoint).await
 }
 
@@ -62,7 +62,7 @@ async fn open_with(config: LogConfig, checkpoint: Option<&SegmentCheckpoint>) ->
 
 /// Returns the checkpoint of three segments with the same frames each, of which the last one is
 /// growing, and the frames.
-async fn fill() -> (SegmentCheckpoint, Vec<SegmentFrame>) {
+pub(super) async fn fill() -> (SegmentCheckpoint, Vec<SegmentFrame>) {
     let set = open(None).await;
     let mut all = Vec::new();
     for segment in 0..3 {

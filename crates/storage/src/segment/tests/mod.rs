@@ -7,5 +7,6 @@ mod damage;
 mod faults;
 mod model;
 mod random;
+mod removed_during_read;
 mod searches;
 mod together;

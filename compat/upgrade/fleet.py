@@ -35,6 +35,9 @@ UNREADABLE = re.compile(
 #: retention, although no write has failed. A real failure has a line of its own, "partition is
 #: offline". It logs the second while the registry's records are on their way from the object store.
 FALSE_ALARM = re.compile(r"(a log could not be cleaned .* is offline after a failed write|coordinator state could not be loaded .* failed: Pending)$")
+#: Only release `03f02289` logs such a line: once if an old segment is removed while retention reads
+#: it, and in each round of retention if the segment is lost. So only the first one for a file is accepted.
+REMOVED_SEGMENT = re.compile(r"cannot read the timestamps of a segment, so it is kept .*=open failed on (\S+): No such file or directory")
 #: Both releases give this answer if a log leaves its shard while another broker copies from it. If
 #: the log has failed instead, its own broker logs "partition is offline".
 SOURCE_HAS_MOVED = "the other replica cannot provide the entries: the log is offline"
@@ -255,7 +258,14 @@ class Fleet:
 
 def unreadable(lines: Iterable[str]) -> list[str]:
     """Returns the lines of a broker's log that report something that it does not understand."""
-    return [line for line in lines if UNREADABLE.search(line.removesuffix(SOURCE_HAS_MOVED)) and not FALSE_ALARM.search(line)]
+    complaints: list[str] = []
+    removed: set[str] = set()
+    for line in lines:
+        if (segment := REMOVED_SEGMENT.search(line)) and segment[1] not in removed:
+            removed.add(segment[1])
+        elif UNREADABLE.search(line.removesuffix(SOURCE_HAS_MOVED)) and not FALSE_ALARM.search(line):
+            complaints.append(line)
+    return complaints
 
 
 def say(text: str) -> None:

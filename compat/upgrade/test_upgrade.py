@@ -95,6 +95,13 @@ class Logs(unittest.TestCase):
         loading = "ERROR ailurus_stm::runtime: coordinator state could not be loaded and will be tried again error=reading at offset 0 failed:"
         self.assertEqual(fleet.unreadable([f"{loading} Pending", f"{loading} Storage"]), [f"{loading} Storage"])
 
+    def test_the_previous_release_may_miss_each_segment_once(self) -> None:
+        old = "WARN ailurus_storage: cannot read the timestamps of a segment, so it is kept replica=1 error=open failed on"
+        new = "WARN ailurus_storage: retention keeps a segment whose timestamps cannot be read replica=1 error=open failed on"
+        missing = "No such file or directory (os error 2)"
+        real = [f"{old} /1.log: {missing}", f"{old} /3.log: Input/output error (os error 5)", f"{new} /4.log: {missing}"]
+        self.assertEqual(fleet.unreadable([f"{old} /1.log: {missing}", f"{old} /2.log: {missing}", *real]), real)
+
     def test_a_copy_may_find_that_its_source_has_moved(self) -> None:
         copying = "WARN ailurus_replica::host: records cannot be copied from another broker yet partition=a-1 error="
         refused = f"{copying}the other replica cannot provide the entries:"

@@ -32,9 +32,13 @@ UNREADABLE = re.compile(
     re.IGNORECASE,
 )
 #: Only release `03f02289` logs these lines. It logs the first when a log leaves its shard during
-#: retention, although no write has failed. A real failure has a line of its own, "partition is
+#: background work, although no write has failed. A real failure has a line of its own, "partition is
 #: offline". It logs the second while the registry's records are on their way from the object store.
-FALSE_ALARM = re.compile(r"(a log could not be cleaned .* is offline after a failed write|coordinator state could not be loaded .* failed: Pending)$")
+FALSE_ALARM = re.compile(
+    r"(a log could not be cleaned|no checkpoint could be written|deleted records could not be (dropped|erased from a segment)"
+    r"|cannot read the timestamps of a segment, so it is kept) .* is offline after a failed write$"
+    r"|coordinator state could not be loaded .* failed: Pending$"
+)
 #: Only release `03f02289` logs such a line: once if an old segment is removed while retention reads
 #: it, and in each round of retention if the segment is lost. So only the first one for a file is accepted.
 REMOVED_SEGMENT = re.compile(r"cannot read the timestamps of a segment, so it is kept .*=open failed on (\S+): No such file or directory")

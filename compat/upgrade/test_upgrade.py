@@ -90,6 +90,9 @@ class Logs(unittest.TestCase):
             "ERROR ailurus_cluster::node::housekeeping: partition is offline until the next start; its journal is kept",
         ]
         self.assertEqual(fleet.unreadable([f"{cleaning} after a failed write", *real]), real)
+        erasing = cleaning.replace("a log could not be cleaned", "deleted records could not be dropped")
+        reading = cleaning.replace("a log could not be cleaned", "a read failed") + " after a failed write"
+        self.assertEqual(fleet.unreadable([f"{erasing} after a failed write", reading]), [reading])
 
     def test_a_load_of_the_previous_release_may_wait_for_the_store(self) -> None:
         loading = "ERROR ailurus_stm::runtime: coordinator state could not be loaded and will be tried again error=reading at offset 0 failed:"

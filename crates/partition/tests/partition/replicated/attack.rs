@@ -4,7 +4,9 @@
 
 use std::collections::BTreeSet;
 use std::panic::catch_unwind;
+use std::rc::Rc;
 
+use ailurus_partition::Partition;
 use ailurus_replica::ReplicaRole;
 use ailurus_rt::sim::{Dice, DiskFaults, seeds};
 use ailurus_storage::WriteCaching;
@@ -197,13 +199,19 @@ impl Attack {
         self.cluster.until_caught_up(log);
         let history = self.workloads[log].history.clone();
         for node in self.desired[log].clone() {
-            // The read fails until damage is repaired.
-            let content =
-                self.cluster.until_some(|cluster| cluster.run(node, log, async |one| Content::read(&one).await).ok());
+            let content = self.cluster.until_some(|cluster| cluster.run(node, log, read_with_all_tombstones));
             history.borrow_mut().check(content, &self.cluster.setup.log);
         }
         self.cluster.replica(self.desired[log][0], log).committed_end().0
     }
+}
+
+/// Returns the content of a replica. Returns `None` until damage is repaired, and if tombstones
+/// expire during the read, which may have seen their values before they were removed.
+async fn read_with_all_tombstones(partition: Rc<Partition>) -> Option<Content> {
+    let removed_below = || partition.replica().log().copy_source().tombstones_removed_below();
+    let before = removed_below();
+    Content::read(&partition).await.ok().filter(|_| removed_below() == before)
 }
 
 /// The faults that need more than one line.

@@ -440,7 +440,11 @@ impl Cluster {
             let node = cluster.leader(log)?;
             let leader = cluster.replica(node, log);
             let end = (leader.term(), leader.log().frontiers().appended);
-            cluster.replicas(log).all(|(_, one)| (one.term(), one.log().last_committed()) == end).then_some(node)
+            // A replica shows the position of a copy only after the installation has ended.
+            let is_caught_up = |one: &Replica| {
+                (one.term(), one.log().last_committed()) == end && one.committed_end() == leader.committed_end()
+            };
+            cluster.replicas(log).all(|(_, one)| is_caught_up(&one)).then_some(node)
         })
     }
 

@@ -24,14 +24,20 @@ pub struct CompactionRules {
 
 impl CompactionRules {
     /// Returns the offsets whose keys a pass reads, if one is due. They are empty if the pass only
-    /// removes tombstones.
+    /// removes tombstones. The keys before `passed_below` are not read again, even if the list does
+    /// not call them clean.
     ///
     /// # Errors
     /// [`TierError`].
-    pub async fn decide(&self, tree: TierTree<'_>, now_ms: i64) -> Result<Option<Range<Offset>>, TierError> {
+    pub async fn decide(
+        &self,
+        tree: TierTree<'_>,
+        passed_below: Offset,
+        now_ms: i64,
+    ) -> Result<Option<Range<Offset>>, TierError> {
         let (root, state) = (tree.root(), tree.root().compaction());
         let Some(last) = root.own_and_shared().0.last().filter(|_| !root.is_tentative()) else { return Ok(None) };
-        let from = state.clean_below.max(root.start());
+        let from = state.clean_below.max(passed_below).max(root.start());
         let has_expired = (1..=now_ms).contains(&state.expiry_ms) && from > root.start();
         let youngest_ms = if self.lag_ms_min > 0 { now_ms.saturating_sub(self.lag_ms_min) } else { i64::MAX };
         let young = tree.find_segment(from, &|row| row.base < last.end && row.youngest_ms > youngest_ms).await?;

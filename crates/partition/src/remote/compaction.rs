@@ -6,6 +6,8 @@
 //! Invariants:
 //! - The oldest objects are rewritten first, and only the last step raises `clean_below`. So a
 //!   tombstone expires only after a whole pass has removed the values before it.
+//! - `clean_below` does not rise beyond a batch that a pass could not rewrite. Further passes
+//!   continue with new records, and the next leader tries the batch again.
 //! - The last batch of a pass stays, if necessary without records, so consumers reach the end.
 
 use std::cell::Cell;
@@ -21,6 +23,7 @@ use ailurus_rt as rt;
 use ailurus_settings::TopicConfig;
 use ailurus_storage::segment::compaction::TransactionOutcomes;
 use ailurus_storage::segment::compaction::keys::KeyMap;
+use ailurus_storage::segment::compaction::plan::SkipProgress;
 use ailurus_storage::segment::compaction::sieve::{Sieve, Sieved, Unread};
 use ailurus_storage::{Background, SegmentError};
 use ailurus_tier::{
@@ -47,16 +50,22 @@ pub struct RemoteCompaction {
     /// The state in the root, according to the steps so far.
     state: TierCompaction,
     newest: KeyMap,
+    /// The first offset of the list when the pass began.
+    start: Offset,
     /// The keys were read up to this offset.
     below: Offset,
     /// The offset from which the next step continues.
     next: Offset,
     begun_ms: i64,
+    /// `max.message.bytes` when the pass began.
+    batch_bytes_max: u32,
     /// The latest time at which a tombstone that was kept may expire, or 0.
     expiry_ms: i64,
     /// See [`Sieve::awaiting_marker`].
     awaiting_marker: BTreeSet<i64>,
     unread: Unread,
+    /// The first offset that this pass or the passes that it continues have skipped.
+    skipped_from: Option<Offset>,
 }
 
 /// The result of a step, which is not in the list yet.
@@ -101,11 +110,22 @@ impl RemoteTier<'_> {
             tree.next_block(offset, offset).await?;
         }
         remote.damaged_at.set(None);
-        let due = rules.decide(tree, rt::unix_ms()).await;
+        let passed_below = self.skip_progress(&root).map_or(Offset::ZERO, |progress| progress.passed_below);
+        let due = rules.decide(tree, passed_below, rt::unix_ms()).await;
         if let Err(error) = &due {
             self.note_unless_outdated(error).await;
         }
         Ok(due?.and_then(|dirty| self.without_held(dirty)))
+    }
+
+    /// Returns the progress beyond a skipped batch, unless a pass may be able to compact the batch,
+    /// or another writer has replaced objects since.
+    fn skip_progress(self, root: &TierRoot) -> Option<SkipProgress> {
+        let (progress, state) = self.state()?.skip_progress.get()?;
+        let is_unchanged = root.compaction() == state
+            && root.start() <= progress.skipped_from
+            && self.partition.config().max_message_bytes as u32 == progress.batch_bytes_max;
+        is_unchanged.then_some(progress)
     }
 
     /// Returns the part of `dirty` before the held records, or `None` if the pass must wait.
@@ -127,8 +147,9 @@ impl RemoteCompaction {
     ) -> Result<RemoteCompaction, UploadError> {
         let ((remote, root), term) =
             (partition.remote().readable().map_err(|_| UploadError::Outdated)?, partition.leader_epoch());
-        let begun_ms = rt::unix_ms();
-        let dirty = rules.decide(TierTree::new(&root, &remote.cache), begun_ms).await?;
+        let (begun_ms, progress) = (rt::unix_ms(), partition.remote().skip_progress(&root));
+        let passed_below = progress.map_or(Offset::ZERO, |progress| progress.passed_below);
+        let dirty = rules.decide(TierTree::new(&root, &remote.cache), passed_below, begun_ms).await?;
         let dirty = dirty.and_then(|dirty| partition.remote().without_held(dirty)).ok_or(UploadError::Outdated)?;
         remote.unexpired_from.set(Some((term, partition.remote().unexpired_from(&root))));
         let mut pass = RemoteCompaction {
@@ -137,12 +158,15 @@ impl RemoteCompaction {
             term,
             state: root.compaction(),
             newest: KeyMap::new(map_bytes, dirty.end.since(dirty.start).unsigned_abs()),
+            start: root.start(),
             below: dirty.end,
             next: root.start(),
             begun_ms,
             expiry_ms: 0,
             awaiting_marker: BTreeSet::new(),
             unread: Unread::default(),
+            skipped_from: progress.map(|progress| progress.skipped_from),
+            batch_bytes_max: partition.config().max_message_bytes as u32,
         };
         let read = pass.read_keys(dirty.start).await;
         pass.note_damage(read).await?;
@@ -210,15 +234,27 @@ impl RemoteCompaction {
         let root = TierTree::new(root, &self.remote.cache).unfolded(&ends).await?;
         (self.next, self.state.steps) = (segment.end(), self.state.steps + 1);
         if self.is_complete() {
-            (self.state.clean_below, self.state.expiry_ms) = (self.below, self.expiry_ms);
-            if let Some((first_offset, reason)) = self.unread.first() {
-                let (partition, batches) = (self.partition.id(), self.unread.count());
-                tracing::warn!(%partition, batches, %first_offset, %reason, "compaction copied batches that it could not read");
-            }
+            self.record_end();
         }
         let (name, parts, root) = replacing_object(&root, segment, upload.new_object_id(), sizes);
         upload.announce(name);
         Ok(CompactedSegment { upload, name, parts, root: root.with_compaction(self.state) })
+    }
+
+    /// Records how far the complete pass has come, for the root of its last step.
+    fn record_end(&mut self) {
+        // The record at offset 0 follows no other. A list without a clean part would count as one
+        // from which compaction has removed nothing.
+        let clean_below = self.skipped_from.map_or(self.below, |first| first.max(Offset(1)));
+        (self.state.clean_below, self.state.expiry_ms) = (clean_below.max(self.state.clean_below), self.expiry_ms);
+        let (passed_below, batch_bytes_max) = (self.below, self.batch_bytes_max);
+        let progress =
+            self.skipped_from.map(|skipped_from| SkipProgress { skipped_from, passed_below, batch_bytes_max });
+        self.remote.skip_progress.set(progress.map(|progress| (progress, self.state)));
+        if let Some((first_offset, reason)) = self.unread.first() {
+            let (partition, batches) = (self.partition.id(), self.unread.count());
+            tracing::warn!(%partition, batches, %first_offset, %reason, "compaction copied batches that it could not read");
+        }
     }
 
     /// Collects the remaining records of as many whole objects as fit into one.
@@ -229,11 +265,11 @@ impl RemoteCompaction {
             newest: &self.newest,
             below: self.below,
             now_ms: self.begun_ms,
-            damaged_from: Offset(i64::MAX),
+            skipped_from: self.skipped_from,
             clean_below: self.state.clean_below,
             expired_below: Cell::default(),
             delete_retention_ms: config.delete_retention_ms,
-            batch_bytes_max: config.max_message_bytes as u32,
+            batch_bytes_max: self.batch_bytes_max,
             // The state of producers does not depend on the store.
             live: &|_| None,
             outcomes: &outcome,
@@ -256,7 +292,9 @@ impl RemoteCompaction {
                 for batch in block.batches().filter(|batch| batch.header.next_offset() > from) {
                     outcome.0.set(batch.is_aborted);
                     let Some(kept) = sifted(&sieve, batch, last_end).await else { continue };
-                    self.expiry_ms = self.expiry_ms.max(self.expiry_of(&kept.header));
+                    if !sieve.follows_skipped(&kept.header) {
+                        self.expiry_ms = self.expiry_ms.max(self.expiry_of(&kept.header));
+                    }
                     if kept.header.max_timestamp >= 0 {
                         oldest_ms = oldest_ms.min(kept.header.max_timestamp);
                     }
@@ -267,6 +305,8 @@ impl RemoteCompaction {
         }
         let raised = |(term, from): (Term, Offset)| (term, from.max(sieve.expired_below.get()));
         self.remote.unexpired_from.update(|known| known.map(raised));
+        // The log start may divide the skipped batch.
+        self.skipped_from = sieve.first_skipped().map(|first| first.max(self.start));
         (self.awaiting_marker, self.unread) = (sieve.awaiting_marker.into_inner(), sieve.unread);
         Ok(segment)
     }

@@ -5,7 +5,8 @@ use std::rc::Rc;
 
 use ailurus_model::{Offset, Term};
 use ailurus_rt as rt;
-use ailurus_tier::{ObjectName, SectionCache, TierError, TierRoot, TierRow};
+use ailurus_storage::segment::compaction::plan::SkipProgress;
+use ailurus_tier::{ObjectName, SectionCache, TierCompaction, TierError, TierRoot, TierRow};
 
 use super::damage::DamageList;
 use super::entry::TierEntry;
@@ -30,6 +31,9 @@ pub(crate) struct RemoteState {
     pub(super) damaged_since: Cell<Option<rt::Instant>>,
     /// An offset that the last pass of compaction could not read.
     pub(super) damaged_at: Cell<Option<Offset>>,
+    /// The progress of compaction beyond a batch that it could not rewrite, with the state that the
+    /// last pass has left in the root.
+    pub(super) skip_progress: Cell<Option<(SkipProgress, TierCompaction)>>,
     /// The offset from which the disk has a whole copy of the schema registry.
     pub(super) copied_from: Cell<Offset>,
     /// The damaged objects that this replica has met as the leader.
@@ -65,6 +69,7 @@ impl RemoteState {
             pending_since: Cell::default(),
             damaged_since: Cell::default(),
             damaged_at: Cell::default(),
+            skip_progress: Cell::default(),
             copied_from: Cell::new(Offset::ZERO),
             damage: RefCell::default(),
             wanted_start: Cell::default(),

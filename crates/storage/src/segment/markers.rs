@@ -3,6 +3,9 @@
 //! A marker is an empty file with an offset in its name. It is changed by a rename, which is atomic
 //! and needs no disk space. It is not part of the checkpoint, because compaction changes it and
 //! must not wait for a drain.
+//!
+//! The `.dirty` marker stays at the first records that a pass has skipped, because later tombstones
+//! have not removed their values. [`SkipProgress`] lets further passes continue with new records.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,6 +14,7 @@ use ailurus_model::Offset;
 use ailurus_rt::fs;
 
 use super::SegmentError;
+use super::compaction::plan::SkipProgress;
 use super::files::SegmentFiles;
 use super::format::name::MarkerKind;
 use super::format::summary::Summary;
@@ -21,19 +25,44 @@ pub(crate) struct Markers {
     files: Rc<SegmentFiles>,
     /// The value of each [`MarkerKind`] that has a file.
     values: [Cell<Option<Offset>>; 2],
+    /// The progress beyond skipped records, with the id of the segment that has the first of them.
+    progress: Cell<Option<(SkipProgress, u64)>>,
 }
 
 impl Markers {
     /// Returns the markers of a log before its directory is read.
     pub(super) fn new(files: Rc<SegmentFiles>) -> Self {
-        Markers { files, values: Default::default() }
+        Markers { files, values: Default::default(), progress: Cell::default() }
     }
 
     /// Returns the offset below which the records of a segment were compacted against all older
     /// records that the log has now.
     pub(super) fn cleaned_below(&self, summary: &Summary) -> Offset {
-        let dirty = self.get(MarkerKind::Dirty).unwrap_or(summary.cleaned_below);
-        summary.cleaned_below.min(dirty.max(summary.base.offset))
+        self.passed_below(summary, None)
+    }
+
+    /// Returns the offset below which a pass need not read the keys of a segment.
+    pub(super) fn passed_below(&self, summary: &Summary, progress: Option<SkipProgress>) -> Offset {
+        let dirty = progress.map(|progress| progress.passed_below).or(self.get(MarkerKind::Dirty));
+        dirty.map_or(summary.cleaned_below, |dirty| summary.cleaned_below.min(dirty.max(summary.base.offset)))
+    }
+
+    /// Returns the progress beyond skipped records, unless a pass may be able to compact them:
+    /// after their segment was repaired, erased or removed, or `max.message.bytes` has changed.
+    pub(super) fn skip_progress(&self) -> Option<SkipProgress> {
+        let (progress, id) = self.progress.get()?;
+        let is_unchanged = self.segment_id_at(progress.skipped_from) == Some(id)
+            && self.files.list().config().max_message_bytes == progress.batch_bytes_max;
+        is_unchanged.then_some(progress)
+    }
+
+    /// Replaces the progress beyond skipped records.
+    pub(super) fn set_skip_progress(&self, progress: Option<SkipProgress>) {
+        self.progress.set(progress.and_then(|progress| Some((progress, self.segment_id_at(progress.skipped_from)?))));
+    }
+
+    fn segment_id_at(&self, offset: Offset) -> Option<u64> {
+        self.files.closed_at(offset).map(|(segment, _)| segment.id)
     }
 
     /// Returns the offset after the last tombstone that has expired; 0 if none has.
@@ -99,6 +128,20 @@ impl Markers {
         let _lock = self.files.lock().await?;
         self.files.fail_on_error(self.raise_tombstones(below).await)?;
         self.files.fail_on_error(self.files.dir().sync().await)
+    }
+
+    /// Records durably that the records from `from` on must be compacted again. The caller holds
+    /// the writer lock.
+    pub(super) async fn lower_dirty(&self, from: Offset) -> Result<(), SegmentError> {
+        let dirty = self.get(MarkerKind::Dirty).map_or(from, |dirty| dirty.min(from));
+        self.files.fail_on_error(self.set(MarkerKind::Dirty, dirty).await)?;
+        self.files.fail_on_error(self.files.dir().sync().await)
+    }
+
+    /// Records durably that a pass has skipped records at `from`, and is about to rewrite others.
+    pub(super) async fn record_skip(&self, from: Offset) -> Result<(), SegmentError> {
+        let _lock = self.files.lock().await?;
+        self.lower_dirty(from).await
     }
 
     /// Records that a pass has compacted all records before `below`. This is not flushed: if a

@@ -292,6 +292,36 @@ fn a_damaged_object_stops_compaction_until_it_is_back() {
     });
 }
 
+/// The machine has enough memory to read the first batch, but not to rewrite it.
+#[test]
+fn a_tombstone_stays_while_a_batch_that_cannot_be_rewritten_has_its_value() {
+    let main = async || {
+        let broker = Broker::start(STORE).await;
+        let settings = [("cleanup.policy", "compact,delete"), ("retention.ms", "-1"), ("max.message.bytes", "4000000")];
+        broker.create("t", 1, &[COMPACTED, &settings].concat()).await;
+        let (client, large) = (client(), "v".repeat(2 << 20));
+        let pairs = [("deleted".into(), Some("v".into())), ("large".into(), Some(large))];
+        client.produce("t", 0, keyed(&pairs).build(), Acks::All).await.unwrap();
+        put(&client, "deleted", None).await;
+        alter("t", &[("min.cleanable.dirty.ratio", "0")]).await.unwrap();
+        let keys = async || read_all(&client).await.into_iter().map(|(_, key, _)| key).collect::<Vec<_>>();
+        for _ in 0..3 {
+            put(&client, "often", Some("v")).await;
+            rt::sleep(Duration::from_secs(15)).await;
+            assert_eq!(keys().await, ["deleted", "large", "deleted", "often"]);
+        }
+        let steps = async || broker.at_owner("t", 0, |it| it.remote().root().unwrap().compaction().steps).await;
+        let before = steps().await;
+        rt::sleep(Duration::from_secs(30)).await;
+        assert_eq!(steps().await, before, "no pass would change anything");
+
+        broker.at_owner("t", 0, |it| it.delete_records(Offset(2)).map(drop).unwrap()).await;
+        let clean_below = |it: &Partition| it.remote().root().unwrap().compaction().clean_below;
+        until("the batch is forgotten", async || broker.at_owner("t", 0, clean_below).await == Offset(6)).await;
+    };
+    Sim::new(1, SimConfig { shards: 1, memory: 16 << 20, ..SimConfig::default() }).run(main).finished();
+}
+
 #[test]
 fn records_from_before_tiering_leave_the_disk_together() {
     with_one_broker(async |broker| {

@@ -15,6 +15,8 @@
 //!   single rename; see `segment::rewrite::install`.
 //! - Because the oldest segments are rewritten first, the log is always clean up to some offset,
 //!   even if a pass was interrupted.
+//! - A pass skips damaged segments, and batches that it cannot rewrite. The clean part ends at the
+//!   first of them, so no later tombstone expires before a pass has removed the values in them.
 //!
 //! Modules, in reading order:
 //! - [`plan`]: decides when to compact, and which segments.

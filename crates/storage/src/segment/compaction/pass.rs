@@ -9,7 +9,7 @@ use ailurus_rt::IoClass;
 
 use super::keys::KeyMap;
 use super::plan;
-use super::plan::{CompactionFacts, CompactionPlan};
+use super::plan::{CompactionFacts, CompactionPlan, SkipProgress};
 use super::sieve::{Sieve, Sieved, TransactionOutcomes, Unread};
 use crate::config::LogConfig;
 use crate::segment::dir::remove_file;
@@ -66,8 +66,8 @@ impl<'a> SegmentCompactor<'a> {
     /// compacted against older records. Segments whose state is not known yet count as not
     /// compacted. Returns 0 for a log without compaction.
     pub(crate) fn dirty_permille(&self) -> u64 {
-        let list = self.files.list();
-        let is_clean = |known: Summary| self.markers.cleaned_below(&known) >= known.end.offset;
+        let (list, progress) = (self.files.list(), self.markers.skip_progress());
+        let is_clean = |known: Summary| self.markers.passed_below(&known, progress) >= known.end.offset;
         let dirty = list.closed().iter().filter(|segment| !segment.summary().is_some_and(is_clean));
         let dirty: u64 = dirty.map(|segment| segment.bytes).sum();
         if list.config().compact { (dirty * 1000).div_ceil(list.closed_bytes().max(1)) } else { 0 }
@@ -132,19 +132,20 @@ impl<'a> SegmentCompactor<'a> {
         if !config.compact {
             return Ok(None);
         }
-        let facts = self.compaction_facts(&closed).await?;
+        let progress = self.markers.skip_progress();
+        let facts = self.compaction_facts(&closed, progress).await?;
         let now_ms = ailurus_rt::unix_ms();
         let Some(plan) = plan::plan(&facts, &config, below.min(checkpointed), now_ms) else { return Ok(None) };
         let (newest, pass_end) = self.map_keys(&closed, &facts, &plan, outcomes, map_bytes).await?;
         let (delete_retention_ms, batch_bytes_max) = (config.delete_retention_ms, config.max_message_bytes);
-        let damaged = closed.iter().find(|segment| segment.is_damaged());
-        let damaged_from = damaged.map_or(Offset(i64::MAX), |segment| segment.name.base);
+        let damaged = facts.iter().filter(|segment| segment.is_damaged).map(|segment| segment.base);
+        let skipped_from = damaged.chain(progress.map(|progress| progress.skipped_from)).min();
         let unread = Unread::default();
         let sieve = Sieve {
             newest: &newest,
             below: pass_end,
             now_ms,
-            damaged_from,
+            skipped_from,
             clean_below: plan.dirty_from,
             expired_below: Cell::default(),
             delete_retention_ms,
@@ -177,7 +178,11 @@ impl<'a> SegmentCompactor<'a> {
                 let list = self.files.list();
                 (list.config().clone(), list.closed().to_vec())
             };
-            Ok(config.compact && plan::plan(&self.compaction_facts(&closed).await?, &config, below, now_ms).is_some())
+            if !config.compact {
+                return Ok(false);
+            }
+            let facts = self.compaction_facts(&closed, self.markers.skip_progress()).await?;
+            Ok(plan::plan(&facts, &config, below, now_ms).is_some())
         };
         self.files.retry_if_changed(pays).await
     }
@@ -193,7 +198,11 @@ impl<'a> SegmentCompactor<'a> {
         Ok(!known)
     }
 
-    async fn compaction_facts(&self, closed: &[Rc<Segment>]) -> Result<Vec<CompactionFacts>, SegmentError> {
+    async fn compaction_facts(
+        &self,
+        closed: &[Rc<Segment>],
+        progress: Option<SkipProgress>,
+    ) -> Result<Vec<CompactionFacts>, SegmentError> {
         let mut facts = Vec::with_capacity(closed.len());
         for (place, segment) in closed.iter().enumerate() {
             let end = closed.get(place + 1).map(|next| next.name.base);
@@ -212,9 +221,10 @@ impl<'a> SegmentCompactor<'a> {
                 base: summary.base.offset,
                 end: summary.end.offset,
                 bytes: summary.bytes,
-                cleaned_below: self.markers.cleaned_below(&summary),
+                cleaned_below: self.markers.passed_below(&summary, progress),
                 max_timestamp: summary.max_timestamp,
                 created_ms: summary.created_ms,
+                is_damaged: false,
             });
         }
         Ok(facts)
@@ -232,7 +242,7 @@ impl<'a> SegmentCompactor<'a> {
     ) -> Result<(KeyMap, Offset), SegmentError> {
         let offsets = facts[plan.dirty.end - 1].end.0 - plan.dirty_from.0;
         let mut newest = KeyMap::new(map_bytes, offsets.unsigned_abs());
-        for place in plan.dirty.clone().filter(|place| !closed[*place].is_damaged()) {
+        for place in plan.dirty.clone().filter(|place| !facts[*place].is_damaged) {
             let location =
                 self.source.locate_closed(&closed[place], facts[place].end, Seek::Offset(plan.dirty_from)).await?;
             let mut walker =
@@ -277,7 +287,7 @@ impl<'a> SegmentCompactor<'a> {
         let sizes: Vec<u64> = facts[..count].iter().map(|segment| segment.bytes).collect();
         let mut report = CompactionReport::default();
         let mut clean_bytes = 0;
-        let is_damaged = |place: usize| closed[place].is_damaged();
+        let is_damaged = |place: usize| facts[place].is_damaged;
         for group in plan::merge_groups(&sizes, config.segment_bytes, is_damaged) {
             let before: u64 = sizes[group.clone()].iter().sum();
             let Some(rewritten) = self.rewrite_group(&closed[group.clone()], &facts[group.clone()], sieve).await?
@@ -300,8 +310,17 @@ impl<'a> SegmentCompactor<'a> {
             report.bytes = (report.bytes.0 + before, report.bytes.1 + bytes);
         }
         self.files.list_mut().set_clean_bytes(clean_bytes);
-        self.markers.on_compacted(sieve.below).await?;
+        self.record_end(sieve).await?;
         Ok(report)
+    }
+
+    /// Records how far a complete pass has come.
+    async fn record_end(&self, sieve: &Sieve<'_>) -> Result<(), SegmentError> {
+        let (skipped_from, passed_below, batch_bytes_max) = (sieve.first_skipped(), sieve.below, sieve.batch_bytes_max);
+        self.markers.on_compacted(skipped_from.unwrap_or(passed_below)).await?;
+        let progress = skipped_from.map(|skipped_from| SkipProgress { skipped_from, passed_below, batch_bytes_max });
+        self.markers.set_skip_progress(progress);
+        Ok(())
     }
 
     /// Writes the new file for neighbouring segments. Returns `None` if there is only one segment
@@ -387,6 +406,10 @@ impl<'a> SegmentCompactor<'a> {
         file.set_len(summary.bytes).await.map_err(io("cut"))?;
         file.sync_data(IoClass::Background).await.map_err(io("flush"))?;
         self.markers.record_expiry(sieve.expired_below.take()).await?;
+        if let Some(first) = sieve.first_skipped().filter(|first| *first < end.offset) {
+            // The header of the new file calls its records clean.
+            self.markers.record_skip(first).await?;
+        }
         summary.end = end;
         Ok(Rewritten { temporary: temporary.to_owned(), file, name: group[0].name, end: end.offset, summary, index })
     }

@@ -20,24 +20,46 @@ pub struct CompactionFacts {
     pub end: Offset,
     /// Size in bytes.
     pub bytes: u64,
-    /// Records below this offset were compacted against all older ones.
+    /// Records below this offset were compacted against all older ones that could be rewritten.
     pub cleaned_below: Offset,
     /// The largest timestamp of the records; -1 if there are none.
     pub max_timestamp: i64,
     /// The creation time of the oldest file that was merged into the segment, in ms since 1970.
     pub created_ms: i64,
+    /// Whether the segment is known to be damaged, so that a pass skips it.
+    pub is_damaged: bool,
 }
 
 impl CompactionFacts {
     /// Returns the facts of a damaged segment. They make compaction skip it.
     pub(crate) fn unreadable(base: Offset, end: Option<Offset>, bytes: u64) -> Self {
         let end = end.unwrap_or(base);
-        CompactionFacts { base, end, bytes, cleaned_below: end, max_timestamp: -1, created_ms: i64::MAX }
+        CompactionFacts {
+            base,
+            end,
+            bytes,
+            cleaned_below: end,
+            max_timestamp: -1,
+            created_ms: i64::MAX,
+            is_damaged: true,
+        }
     }
 
     fn is_clean(&self) -> bool {
         self.cleaned_below >= self.end
     }
+}
+
+/// The progress of compaction beyond records that it has skipped. It is kept only in memory, so the
+/// first pass after a start tries these records again.
+#[derive(Clone, Copy, Debug)]
+pub struct SkipProgress {
+    /// The offset of the first damaged segment, or of the first batch that could not be rewritten.
+    pub skipped_from: Offset,
+    /// The end of the last pass.
+    pub passed_below: Offset,
+    /// The value of `max.message.bytes`, which limits the size of a rewritten batch.
+    pub batch_bytes_max: u32,
 }
 
 /// The segments whose keys a compaction pass reads.
@@ -146,6 +168,7 @@ mod tests {
                     cleaned_below,
                     max_timestamp,
                     created_ms: max_timestamp,
+                    is_damaged: false,
                 }
             })
             .collect()

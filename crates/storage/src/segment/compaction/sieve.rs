@@ -39,9 +39,10 @@ pub struct Sieve<'a> {
     pub below: Offset,
     /// The current time in ms since 1970.
     pub now_ms: i64,
-    /// The base offset of the first segment that the pass skips because it is damaged.
-    pub damaged_from: Offset,
-    /// The offset up to which the log was clean before the pass. Only tombstones before it expire:
+    /// The offset of the first records that are known to be skipped before the pass begins: a
+    /// damaged segment, or a batch that an earlier pass could not rewrite.
+    pub skipped_from: Option<Offset>,
+    /// The offset up to which earlier passes have read the keys. Only tombstones before it expire:
     /// a copied batch may have a delete horizon although it was never compacted in this log.
     pub clean_below: Offset,
     /// The offset after the last tombstone or marker that has expired; 0 if none has.
@@ -61,7 +62,7 @@ pub struct Sieve<'a> {
 }
 
 /// Batches that a pass copies unchanged because reading or rewriting them takes more memory than
-/// the broker has for it. Such batches were accepted while the broker had more memory.
+/// the broker has for it, or because they would grow too much.
 #[derive(Default)]
 pub struct Unread {
     count: Cell<u64>,
@@ -134,11 +135,23 @@ impl Sieve<'_> {
         Ok(sieved)
     }
 
+    /// Returns the offset of the first records that the pass is known to skip. The log is not clean
+    /// beyond it.
+    pub fn first_skipped(&self) -> Option<Offset> {
+        let unread = self.unread.first.borrow().as_ref().map(|(offset, _)| *offset);
+        self.skipped_from.into_iter().chain(unread).min().filter(|first| *first < self.below)
+    }
+
+    /// Returns whether this batch, or any record before it, is skipped.
+    pub fn follows_skipped(&self, header: &BatchHeader) -> bool {
+        self.first_skipped().is_some_and(|first| header.next_offset() > first)
+    }
+
     /// Keeps a marker as long as a reader may have seen a batch of its transaction. The last marker
     /// of an active producer is kept for its epoch.
     async fn sift_marker(&self, header: &BatchHeader, batch: &Bytes) -> Sieved {
         let has_batches = self.awaiting_marker.borrow_mut().remove(&header.producer_id);
-        if has_batches || header.base_offset >= self.damaged_from.0 {
+        if has_batches || self.follows_skipped(header) {
             return Sieved::Whole;
         }
         if self.may_expire(header) && header.last_offset() < self.clean_below && !self.is_last_of_producer(header) {
@@ -171,8 +184,7 @@ impl Sieve<'_> {
     /// that was left unchanged may have values that a tombstone deletes, and readers would see
     /// these values again. Batches are processed in order.
     fn may_expire(&self, header: &BatchHeader) -> bool {
-        let older_is_compacted = self.unread.count() == 0 && header.base_offset < self.damaged_from.0;
-        older_is_compacted && header.delete_horizon().is_some_and(|horizon| horizon <= self.now_ms)
+        !self.follows_skipped(header) && header.delete_horizon().is_some_and(|horizon| horizon <= self.now_ms)
     }
 
     fn is_last_of_producer(&self, header: &BatchHeader) -> bool {
@@ -266,12 +278,11 @@ mod tests {
             }
             let live = |producer| (producer == 7).then_some(Offset(1));
             let (below, unread) = (Offset(100), Unread::default());
-            let damaged_from = Offset(i64::MAX);
             let sieve = Sieve {
                 newest: &map,
                 below,
                 now_ms,
-                damaged_from,
+                skipped_from: None,
                 clean_below: Offset(clean_below),
                 expired_below: Cell::default(),
                 delete_retention_ms: 50,

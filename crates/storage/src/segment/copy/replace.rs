@@ -7,7 +7,6 @@ use ailurus_model::{Index, Offset};
 use super::file::CopyFile;
 use super::install::CopyStaging;
 use crate::segment::files::SegmentFiles;
-use crate::segment::format::name::MarkerKind;
 use crate::segment::index_files::IndexFiles;
 use crate::segment::list::Segment;
 use crate::segment::markers::Markers;
@@ -105,9 +104,8 @@ impl<'a> SegmentReplacer<'a> {
             return Ok(false);
         };
         if self.files.closed_at(end).is_some() {
-            let dirty = self.markers.get(MarkerKind::Dirty).map_or(end, |dirty| dirty.min(end));
-            self.files.fail_on_error(self.markers.set(MarkerKind::Dirty, dirty).await)?;
-            self.files.fail_on_error(self.files.dir().sync().await)?;
+            self.markers.set_skip_progress(None);
+            self.markers.lower_dirty(end).await?;
         }
         let staged = self.staging.stage(copy, Index::ZERO).await?;
         self.files.fail_on_any(self.markers.raise_tombstones(staged.tombstones_removed_below).await)?;

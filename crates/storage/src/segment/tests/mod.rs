@@ -9,4 +9,5 @@ mod model;
 mod random;
 mod removed_during_read;
 mod searches;
+mod skipped;
 mod together;

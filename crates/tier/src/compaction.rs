@@ -24,8 +24,8 @@ pub struct CompactionRules {
 
 impl CompactionRules {
     /// Returns the offsets whose keys a pass reads, if one is due. They are empty if the pass only
-    /// removes tombstones. The keys before `passed_below` are not read again, even if the list does
-    /// not call them clean.
+    /// removes tombstones. The keys before `passed_below` are not read again, even if they are
+    /// after the clean part of the list.
     ///
     /// # Errors
     /// [`TierError`].

@@ -66,6 +66,8 @@ pub struct RemoteCompaction {
     unread: Unread,
     /// The first offset that this pass or the passes that it continues have skipped.
     skipped_from: Option<Offset>,
+    /// See [`Sieve::has_changed_skipped`].
+    has_changed_skipped: bool,
 }
 
 /// The result of a step, which is not in the list yet.
@@ -121,9 +123,8 @@ impl RemoteTier<'_> {
     /// Returns the progress beyond a skipped batch, unless a pass may be able to compact the batch,
     /// or another writer has replaced objects since.
     fn skip_progress(self, root: &TierRoot) -> Option<SkipProgress> {
-        let (progress, state) = self.state()?.skip_progress.get()?;
-        let is_unchanged = root.compaction() == state
-            && root.start() <= progress.skipped_from
+        let progress = self.state()?.skip_progress_at(root.compaction())?;
+        let is_unchanged = root.start() <= progress.skipped_from
             && self.partition.config().max_message_bytes as u32 == progress.batch_bytes_max;
         is_unchanged.then_some(progress)
     }
@@ -166,6 +167,7 @@ impl RemoteCompaction {
             awaiting_marker: BTreeSet::new(),
             unread: Unread::default(),
             skipped_from: progress.map(|progress| progress.skipped_from),
+            has_changed_skipped: false,
             batch_bytes_max: partition.config().max_message_bytes as u32,
         };
         let read = pass.read_keys(dirty.start).await;
@@ -243,14 +245,16 @@ impl RemoteCompaction {
 
     /// Records how far the complete pass has come, for the root of its last step.
     fn record_end(&mut self) {
-        // The record at offset 0 follows no other. A list without a clean part would count as one
-        // from which compaction has removed nothing.
+        // `TierRoot::position` takes a `clean_below` of 0 to mean that compaction has removed
+        // nothing. The value 1 is safe, because no record is older than the one at offset 0.
         let clean_below = self.skipped_from.map_or(self.below, |first| first.max(Offset(1)));
         (self.state.clean_below, self.state.expiry_ms) = (clean_below.max(self.state.clean_below), self.expiry_ms);
         let (passed_below, batch_bytes_max) = (self.below, self.batch_bytes_max);
         let progress =
             self.skipped_from.map(|skipped_from| SkipProgress { skipped_from, passed_below, batch_bytes_max });
-        self.remote.skip_progress.set(progress.map(|progress| (progress, self.state)));
+        self.remote
+            .skip_progress
+            .set(progress.filter(|_| !self.has_changed_skipped).map(|progress| (progress, self.state)));
         if let Some((first_offset, reason)) = self.unread.first() {
             let (partition, batches) = (self.partition.id(), self.unread.count());
             tracing::warn!(%partition, batches, %first_offset, %reason, "compaction copied batches that it could not read");
@@ -266,6 +270,7 @@ impl RemoteCompaction {
             below: self.below,
             now_ms: self.begun_ms,
             skipped_from: self.skipped_from,
+            has_changed_skipped: self.has_changed_skipped.into(),
             clean_below: self.state.clean_below,
             expired_below: Cell::default(),
             delete_retention_ms: config.delete_retention_ms,
@@ -307,6 +312,7 @@ impl RemoteCompaction {
         self.remote.unexpired_from.update(|known| known.map(raised));
         // The log start may divide the skipped batch.
         self.skipped_from = sieve.first_skipped().map(|first| first.max(self.start));
+        self.has_changed_skipped = sieve.has_changed_skipped.get();
         (self.awaiting_marker, self.unread) = (sieve.awaiting_marker.into_inner(), sieve.unread);
         Ok(segment)
     }

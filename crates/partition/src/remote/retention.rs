@@ -99,7 +99,8 @@ impl RemoteTier<'_> {
         }
         let (log, Some(remote)) = (self.replica().log(), self.offsets()) else { return };
         let state = TierEntry::committed(self.replica()).and_then(|tier| TierRoot::compaction_in(&tier.list));
-        let compacted = state.map(|state| state.clean_below.max(state.diverse_below));
+        let passed = state.and_then(|state| self.state()?.skip_progress_at(state)).map(|it| it.passed_below);
+        let compacted = state.map(|state| state.clean_below.max(state.diverse_below)).max(passed);
         let wanted = match is_short {
             true => remote.end,
             false => log.offset_halving_controls(2 * controls_max).max(compacted).unwrap_or(Offset::ZERO),

@@ -84,6 +84,11 @@ impl RemoteState {
         }
     }
 
+    /// Returns the progress beyond a skipped batch, if no object was replaced since it was made.
+    pub(super) fn skip_progress_at(&self, state: TierCompaction) -> Option<SkipProgress> {
+        self.skip_progress.get().filter(|(_, known)| *known == state).map(|(progress, _)| progress)
+    }
+
     /// Returns the row of a recently loaded block that contains `offset`. A block from before a
     /// compaction could have values whose tombstones `root` lacks.
     pub(super) fn loaded_row(&self, root: &TierRoot, offset: Offset) -> Option<TierRow> {

@@ -47,8 +47,8 @@ impl Markers {
         dirty.map_or(summary.cleaned_below, |dirty| summary.cleaned_below.min(dirty.max(summary.base.offset)))
     }
 
-    /// Returns the progress beyond skipped records, unless a pass may be able to compact them:
-    /// after their segment was repaired, erased or removed, or `max.message.bytes` has changed.
+    /// Returns the progress beyond skipped records. Returns `None` if they must be tried again,
+    /// because their segment was repaired, erased or removed, or `max.message.bytes` has changed.
     pub(super) fn skip_progress(&self) -> Option<SkipProgress> {
         let (progress, id) = self.progress.get()?;
         let is_unchanged = self.segment_id_at(progress.skipped_from) == Some(id)

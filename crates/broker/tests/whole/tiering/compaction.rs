@@ -292,34 +292,58 @@ fn a_damaged_object_stops_compaction_until_it_is_back() {
     });
 }
 
-/// The machine has enough memory to read the first batch, but not to rewrite it.
-#[test]
-fn a_tombstone_stays_while_a_batch_that_cannot_be_rewritten_has_its_value() {
-    let main = async || {
+/// Deletes a key whose value is in a batch that the machine can read, but not rewrite. Then lets
+/// `remove` take this batch away, and waits for the expiry of the tombstone.
+fn delete_in_skipped_batch(earlier_records: i64, remove: impl AsyncFnOnce(Broker) + 'static) {
+    let main = async move || {
         let broker = Broker::start(STORE).await;
         let settings = [("cleanup.policy", "compact,delete"), ("retention.ms", "-1"), ("max.message.bytes", "4000000")];
         broker.create("t", 1, &[COMPACTED, &settings].concat()).await;
+        alter("t", &[("min.cleanable.dirty.ratio", "0")]).await.unwrap();
         let (client, large) = (client(), "v".repeat(2 << 20));
+        for _ in 0..earlier_records {
+            put(&client, "often", Some("v")).await;
+        }
         let pairs = [("deleted".into(), Some("v".into())), ("large".into(), Some(large))];
         client.produce("t", 0, keyed(&pairs).build(), Acks::All).await.unwrap();
         put(&client, "deleted", None).await;
-        alter("t", &[("min.cleanable.dirty.ratio", "0")]).await.unwrap();
         let keys = async || read_all(&client).await.into_iter().map(|(_, key, _)| key).collect::<Vec<_>>();
         for _ in 0..3 {
             put(&client, "often", Some("v")).await;
             rt::sleep(Duration::from_secs(15)).await;
             assert_eq!(keys().await, ["deleted", "large", "deleted", "often"]);
         }
+        until_only_remote(broker, earlier_records + 6).await;
         let steps = async || broker.at_owner("t", 0, |it| it.remote().root().unwrap().compaction().steps).await;
         let before = steps().await;
         rt::sleep(Duration::from_secs(30)).await;
         assert_eq!(steps().await, before, "no pass would change anything");
 
-        broker.at_owner("t", 0, |it| it.delete_records(Offset(2)).map(drop).unwrap()).await;
-        let clean_below = |it: &Partition| it.remote().root().unwrap().compaction().clean_below;
-        until("the batch is forgotten", async || broker.at_owner("t", 0, clean_below).await == Offset(6)).await;
+        remove(broker).await;
+        until("the tombstone has expired", async || {
+            rt::sleep(Duration::from_secs(1)).await;
+            let clean_below = |it: &Partition| it.remote().root().unwrap().compaction().clean_below.0;
+            broker.at_owner("t", 0, clean_below).await >= earlier_records + 6
+                && with_store(|store| !store.objects().values().any(|it| it.windows(7).any(|it| it == b"deleted")))
+        })
+        .await;
     };
     Sim::new(1, SimConfig { shards: 1, memory: 16 << 20, ..SimConfig::default() }).run(main).finished();
+}
+
+#[test]
+fn a_tombstone_stays_until_a_skipped_batch_with_its_value_is_deleted() {
+    delete_in_skipped_batch(0, async |broker| {
+        broker.at_owner("t", 0, |it| it.delete_records(Offset(2)).map(drop).unwrap()).await;
+    });
+}
+
+#[test]
+fn a_tombstone_stays_until_a_skipped_batch_with_its_value_is_superseded() {
+    delete_in_skipped_batch(3, async |_| {
+        let pairs = [("deleted".into(), None), ("large".into(), Some("v".into()))];
+        client().produce("t", 0, keyed(&pairs).build(), Acks::All).await.unwrap();
+    });
 }
 
 #[test]

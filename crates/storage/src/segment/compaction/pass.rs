@@ -36,8 +36,7 @@ pub struct CompactionReport {
     pub segments: (u64, u64),
     /// Total size in bytes of these segments before and after.
     pub bytes: (u64, u64),
-    /// Number of batches that were copied unchanged, because reading them takes more memory than is
-    /// available for it.
+    /// Number of batches that were copied unchanged, because they could not be read or rewritten.
     pub unread: u64,
 }
 
@@ -146,6 +145,7 @@ impl<'a> SegmentCompactor<'a> {
             below: pass_end,
             now_ms,
             skipped_from,
+            has_changed_skipped: Cell::default(),
             clean_below: plan.dirty_from,
             expired_below: Cell::default(),
             delete_retention_ms,
@@ -319,7 +319,7 @@ impl<'a> SegmentCompactor<'a> {
         let (skipped_from, passed_below, batch_bytes_max) = (sieve.first_skipped(), sieve.below, sieve.batch_bytes_max);
         self.markers.on_compacted(skipped_from.unwrap_or(passed_below)).await?;
         let progress = skipped_from.map(|skipped_from| SkipProgress { skipped_from, passed_below, batch_bytes_max });
-        self.markers.set_skip_progress(progress);
+        self.markers.set_skip_progress(progress.filter(|_| !sieve.has_changed_skipped.get()));
         Ok(())
     }
 
@@ -407,7 +407,7 @@ impl<'a> SegmentCompactor<'a> {
         file.sync_data(IoClass::Background).await.map_err(io("flush"))?;
         self.markers.record_expiry(sieve.expired_below.take()).await?;
         if let Some(first) = sieve.first_skipped().filter(|first| *first < end.offset) {
-            // The header of the new file calls its records clean.
+            // The header of the new file marks its records as clean.
             self.markers.record_skip(first).await?;
         }
         summary.end = end;

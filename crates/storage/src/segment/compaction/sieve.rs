@@ -42,6 +42,8 @@ pub struct Sieve<'a> {
     /// The offset of the first records that are known to be skipped before the pass begins: a
     /// damaged segment, or a batch that an earlier pass could not rewrite.
     pub skipped_from: Option<Offset>,
+    /// Whether the pass has changed the batch at `skipped_from`, which may be small enough now.
+    pub has_changed_skipped: Cell<bool>,
     /// The offset up to which earlier passes have read the keys. Only tombstones before it expire:
     /// a copied batch may have a delete horizon although it was never compacted in this log.
     pub clean_below: Offset,
@@ -113,6 +115,15 @@ impl Sieve<'_> {
     /// # Errors
     /// The outcome of the batch's transaction could not be read.
     pub async fn sift(&self, header: &BatchHeader, batch: &Bytes) -> Result<Sieved, SegmentError> {
+        let sieved = self.decide(header, batch).await?;
+        let offsets = Offset(header.base_offset)..header.next_offset();
+        if sieved != Sieved::Whole && self.skipped_from.is_some_and(|first| offsets.contains(&first)) {
+            self.has_changed_skipped.set(true);
+        }
+        Ok(sieved)
+    }
+
+    async fn decide(&self, header: &BatchHeader, batch: &Bytes) -> Result<Sieved, SegmentError> {
         if header.base_offset >= self.below.0 {
             return Ok(Sieved::Whole);
         }
@@ -126,8 +137,8 @@ impl Sieve<'_> {
         {
             return Ok(Sieved::Gone);
         }
-        let mut sifting =
-            Sifting { sieve: self, digester: self.newest.digester(), may_expire: self.may_expire(header) };
+        let (may_expire, follows_skipped) = (self.may_expire(header), self.follows_skipped(header));
+        let mut sifting = Sifting { sieve: self, digester: self.newest.digester(), may_expire, follows_skipped };
         let sieved = self.retain(header, batch, &mut sifting).await;
         if header.is_transactional() && sieved != Sieved::Gone {
             self.awaiting_marker.borrow_mut().insert(header.producer_id);
@@ -208,6 +219,7 @@ struct Sifting<'a> {
     sieve: &'a Sieve<'a>,
     digester: KeyDigester,
     may_expire: bool,
+    follows_skipped: bool,
 }
 
 impl Judge for Sifting<'_> {
@@ -230,6 +242,11 @@ impl Judge for Sifting<'_> {
             self.sieve.expired_below.set(self.sieve.expired_below.get().max(record.offset.next()));
         }
         !expired
+    }
+
+    /// The time of a tombstone begins when its values are gone, so that their readers reach it.
+    fn sets_delete_horizon(&self) -> bool {
+        !self.follows_skipped
     }
 }
 
@@ -283,6 +300,7 @@ mod tests {
                 below,
                 now_ms,
                 skipped_from: None,
+                has_changed_skipped: Cell::default(),
                 clean_below: Offset(clean_below),
                 expired_below: Cell::default(),
                 delete_retention_ms: 50,

@@ -18,13 +18,13 @@ use crate::segment::format::header::FILE_HEADER_LEN;
 use crate::segment::format::name::SegmentName;
 use crate::segment::{LogPosition, OpenAt, SegmentCheckpoint, SegmentError, SegmentSet};
 
-const DELETE_RETENTION: Duration = Duration::from_millis(10);
+const DELETE_RETENTION: Duration = Duration::from_secs(5);
 /// A machine with this memory has 320 KiB for the codecs of compaction.
 const SMALL_MEMORY: u64 = 1 << 20;
 /// Compaction can read an uncompressed batch of this size in that memory, but not rewrite it.
 const LARGE_BYTES: usize = 200 << 10;
 
-/// A compacted log whose segments are too large to be merged.
+/// A compacted log with segments of 64 KiB.
 struct TestLog {
     set: Rc<SegmentSet>,
 }
@@ -115,7 +115,7 @@ impl TestLog {
         self.put("damaged", Some(100)).await;
         self.put("deleted", Some(100)).await;
         self.compact().await;
-        flip_first_batch();
+        flip_first_batch(Offset(0));
     }
 
     /// Deletes the key "deleted" in a segment that is merged with no other.
@@ -124,8 +124,9 @@ impl TestLog {
     }
 }
 
-fn flip_first_batch() {
-    let path = dir().join(SegmentName { base: Offset(0), term: Term(1) }.log());
+/// Flips a bit in the first batch of the segment at `base`.
+fn flip_first_batch(base: Offset) {
+    let path = dir().join(SegmentName { base, term: Term(1) }.log());
     assert!(with_disk(|disk| disk.flip_bit(path, FILE_HEADER_LEN as u64 + 150, 5)).unwrap());
 }
 
@@ -145,8 +146,14 @@ fn delete_during_damage(remove: impl AsyncFnOnce(TestLog) -> TestLog + 'static) 
         assert_eq!(log.set.compactor().dirty_permille(), 0, "no pass would change anything");
         let log = remove(log).await;
         assert_eq!(log.set.markers().compacted_below().await.unwrap(), Offset(0), "other replicas rely on this");
+        for key in ["first", "second"] {
+            log.put(key, Some(1)).await;
+            log.compact().await;
+        }
+        assert_eq!(log.has_values("deleted").await, [false], "a reader of the value still reaches the tombstone");
         log.age().await;
         assert_eq!(log.has_values("deleted").await, [false; 0]);
+        assert_eq!(log.has_values("wide").await, [true]);
         assert_eq!(log.set.markers().compacted_below().await.unwrap(), log.set.end().offset);
         let files = fs::read_dir(&dir()).await.unwrap();
         assert!(files.iter().all(|file| !file.name.to_string_lossy().ends_with(".dirty")));
@@ -176,14 +183,14 @@ fn a_deleted_key_does_not_return_after_the_file_is_put_back() {
     delete_during_damage(async |log| {
         let checkpoint = log.roll().await;
         log.set.files().close().await;
-        flip_first_batch();
+        flip_first_batch(Offset(0));
         TestLog::open(Some(&checkpoint)).await
     });
 }
 
 #[test]
 fn a_crash_at_any_step_of_a_pass_forgets_no_skipped_segment() {
-    for steps in (0..).step_by(3) {
+    for steps in 0.. {
         let mut sim = machine(64 << 20);
         let prepare = async || {
             let log = TestLog::open(None).await;
@@ -223,6 +230,9 @@ fn passes_continue_after_damage_with_more_keys_than_the_map_holds() {
             log.put(key, Some(1)).await;
         }
         log.delete().await;
+        log.roll().await;
+        let first = log.set.compactor().compact(log.set.end().offset, &|_| None, NONE_ABORTED).await.unwrap();
+        assert!(first.unwrap().keys < 50);
         log.age().await;
         let found = log.keys().await;
         assert!(keys.iter().all(|key| found[key.as_bytes()] == [true]), "{found:?}");
@@ -261,6 +271,7 @@ fn delete_without_memory(fill: impl AsyncFnOnce(&TestLog) + 'static) {
         let log = TestLog::open(Some(&checkpoint)).await;
         log.age().await;
         assert_eq!(log.has_values("deleted").await, [false; 0]);
+        assert_eq!(log.has_values("large").await, [true]);
     };
     machine(64 << 20).run(large).finished();
 }
@@ -287,6 +298,47 @@ fn a_tombstone_in_a_batch_that_could_not_be_read_deletes_its_key() {
         log.put("deleted", Some(1)).await;
         log.append(Codec::Zstd, &[("deleted", None), ("large", Some(1 << 20))]).await;
     });
+}
+
+#[test]
+fn a_skipped_batch_is_tried_again_after_its_large_record_is_superseded() {
+    let main = async || {
+        let log = TestLog::open(None).await;
+        log.append(Codec::None, &[("deleted", Some(1)), ("large", Some(LARGE_BYTES))]).await;
+        log.put("deleted", None).await;
+        log.age().await;
+        log.append(Codec::None, &[("deleted", None), ("large", Some(1))]).await;
+        log.age().await;
+        assert_eq!((log.has_values("deleted").await, log.has_values("large").await), (vec![], vec![true]));
+    };
+    machine(SMALL_MEMORY).run(main).finished();
+}
+
+#[test]
+fn a_tombstone_waits_for_each_of_two_damaged_segments() {
+    for order in [[0, 1], [1, 0]] {
+        let main = async move || {
+            let log = TestLog::open(None).await;
+            for key in ["first", "second"] {
+                log.put(&format!("damaged {key}"), Some(100)).await;
+                log.put(key, Some(40 << 10)).await;
+                log.compact().await;
+            }
+            let bases = [Offset(0), Offset(2)];
+            bases.into_iter().for_each(flip_first_batch);
+            log.append(Codec::None, &[("first", None), ("second", None)]).await;
+            for place in order {
+                log.age().await;
+                for key in ["first", "second"] {
+                    assert_ne!(log.has_values(key).await, [true], "{key}");
+                }
+                assert_eq!(log.set.damage_remover().skip_damage(bases[place]).await.unwrap().len(), 1);
+            }
+            log.age().await;
+            assert_eq!(log.keys().await.into_keys().collect::<Vec<_>>(), ["filler"]);
+        };
+        machine(64 << 20).run(main).finished();
+    }
 }
 
 #[test]

@@ -121,7 +121,7 @@ async fn run_round(
     let (mut round, mut ahead) =
         (Round::new(shared), ReadAhead { shared, step_bytes, next: VecDeque::new(), charged: 0 });
     for (place, (log, hold)) in logs.iter().enumerate() {
-        spread.until_due(shared, log).await;
+        spread.until_due(shared).await;
         let in_tail = if log.has_backlog() { 0 } else { log.drainer().tail_cost() };
         let bytes = in_tail + log.spiller().bytes_to_drain(step_bytes);
         while !round.has_space(bytes) {

@@ -3,6 +3,7 @@
 //! Under an even load, the tails of all logs become due together. Commits would wait behind their
 //! writes if these were issued at once.
 
+use std::collections::VecDeque;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -31,6 +32,9 @@ pub(super) struct RoundSchedule {
     /// The time that is left for `bytes`.
     time: Duration,
     bytes: u64,
+    /// The parts of `bytes`, for each log that is left. They are those of the round's beginning:
+    /// tails that grow would otherwise use up the time of the last logs.
+    sizes: VecDeque<u64>,
     /// Whether the round retires journal files. Other rounds wait for it, because its tails include
     /// theirs.
     is_retiring: bool,
@@ -42,17 +46,19 @@ impl RoundSchedule {
     pub(super) fn of(shared: &SharedStorage, logs: &[(Rc<Log>, Hold)], hurry_at: Option<Instant>) -> Self {
         let left = hurry_at.map_or(Duration::MAX, |hurry_at| (hurry_at - rt::now()) / DEADLINE_SHARE);
         if left.is_zero() {
-            return RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0, is_retiring: false };
+            let sizes = VecDeque::new();
+            return RoundSchedule { due: Instant::ZERO, time: Duration::ZERO, bytes: 0, sizes, is_retiring: false };
         }
-        let sizes = || logs.iter().map(|(log, _)| (log.drainer().bytes_to_write(), log));
-        let bytes = sizes().map(|(bytes, _)| bytes).sum();
-        let age = sizes().max_by_key(|(bytes, _)| *bytes).map_or(Duration::ZERO, |(_, log)| log.drainer().tail_age());
+        let sizes: VecDeque<u64> = logs.iter().map(|(log, _)| log.drainer().bytes_to_write()).collect();
+        let bytes = sizes.iter().sum();
+        let largest = logs.iter().zip(&sizes).max_by_key(|(_, bytes)| **bytes);
+        let age = largest.map_or(Duration::ZERO, |((log, _), _)| log.drainer().tail_age());
         let time = shared.journal.pace.time_for(bytes).min(age / AGE_SHARE).min(shared.config.drain_idle / IDLE_SHARE);
-        RoundSchedule { due: rt::now(), time: time.min(left), bytes, is_retiring: hurry_at.is_some() }
+        RoundSchedule { due: rt::now(), time: time.min(left), bytes, sizes, is_retiring: hurry_at.is_some() }
     }
 
-    /// Waits until the write of `log` is due, or the round has become urgent.
-    pub(super) async fn until_due(&mut self, shared: &SharedStorage, log: &Rc<Log>) {
+    /// Waits until the write of the next log is due, or the round has become urgent.
+    pub(super) async fn until_due(&mut self, shared: &SharedStorage) {
         if self.bytes == 0 {
             return;
         }
@@ -66,7 +72,7 @@ impl RoundSchedule {
             rt::rare!("storage: a drain gives way to producers");
             _ = rt::timeout(rest, shared.journal.turned().until(is_urgent)).await;
         }
-        let bytes = log.drainer().bytes_to_write().min(self.bytes);
+        let bytes = self.sizes.pop_front().expect("bytes are left, so a log is left");
         let share = self.time.mul_f64(bytes as f64 / self.bytes as f64).min(self.time);
         (self.due, self.time, self.bytes) = (self.due + share, self.time - share, self.bytes - bytes);
     }

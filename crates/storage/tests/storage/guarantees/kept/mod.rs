@@ -328,10 +328,10 @@ fn drains_give_way_to_producers() {
     });
 }
 
-/// An erasure retires the journal's files, so it drains all tails.
-#[test]
-fn the_drain_of_an_erasure_gives_way_to_producers() {
-    run(async || {
+/// Checks that an erasure among 100 logs causes no burst of writes. Meanwhile, each commit has a
+/// batch for `logs_per_commit` of the logs from `first_busy` on.
+fn erase_without_a_burst(first_busy: usize, logs_per_commit: usize) {
+    run(async move || {
         let config = StorageConfig { kept_bytes_max: 0, ..StorageConfig::new("/data") };
         let config = StorageConfig { early_write_bytes_min: u64::MAX, ..config };
         let (_dir, storage, _) = open_with(config).await.expect("it opens");
@@ -340,7 +340,7 @@ fn the_drain_of_an_erasure_gives_way_to_producers() {
         storage.remove_log(logs.remove(0).id().replica).await.expect("it is removed");
         let written = || rt::stats().disk(rt::IoClass::Raft).write_bytes;
         let (mut most, begun) = (0, rt::now());
-        for log in logs.chunks(2).cycle().take_while(|_| begun.elapsed() < WITHIN) {
+        for log in logs[first_busy..].chunks(logs_per_commit).cycle().take_while(|_| begun.elapsed() < WITHIN) {
             let before = written();
             write(&storage, log, 1).await;
             rt::sleep(Duration::from_millis(5)).await;
@@ -350,6 +350,18 @@ fn the_drain_of_an_erasure_gives_way_to_producers() {
         assert!(drained > 6 << 20 && most < 800_000, "{most} of {drained} bytes between two commits");
         assert_eq!(find("<001 ").await, []);
     });
+}
+
+/// An erasure retires the journal's files, so it drains all tails.
+#[test]
+fn the_drain_of_an_erasure_gives_way_to_producers() {
+    erase_without_a_burst(0, 2);
+}
+
+/// The busy logs are the last ones of the round.
+#[test]
+fn tails_that_grow_during_a_drain_cause_no_burst_at_its_end() {
+    erase_without_a_burst(40, 4);
 }
 
 #[test]

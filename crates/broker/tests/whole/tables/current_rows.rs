@@ -98,9 +98,11 @@ fn a_rollback_of_either_table_brings_no_replaced_record_back() {
 
 #[test]
 fn a_retry_continues_after_a_kill_at_any_write() {
-    let (mut machine, mut was_in_both) = (machine(), false);
+    // Other writes vary the count, so the kill of this round waits for the first commit instead.
+    const LAST_ROUND: i64 = 14;
+    let mut machine = machine();
     machine.run(async || create(Broker::start(LAKE).await, &[]).await).finished();
-    for round in 0..14 {
+    for round in 0..=LAST_ROUND {
         machine.crash();
         let main = async move || {
             with_store(|store| {
@@ -112,15 +114,22 @@ fn a_retry_continues_after_a_kill_at_any_write() {
             request_retry(round + 2).await;
             let (puts, since) = (|| with_store(|store| store.counts().puts as i64), rt::now());
             let wanted = puts() + round;
-            while puts() < wanted && since.elapsed() < Duration::from_secs(2) {
+            let is_due = async || match round {
+                LAST_ROUND => {
+                    let status = client().describe_tables(Some("t")).await.unwrap().tables.remove(0);
+                    assert!(since.elapsed() < Duration::from_secs(30), "no moment lies between the two commits");
+                    (status.rows, status.rejected_rows) == (round + 1, 1)
+                }
+                _ => puts() >= wanted || since.elapsed() >= Duration::from_secs(2),
+            };
+            while !is_due().await {
                 rt::sleep(Duration::from_millis(2)).await;
             }
-            let status = client().describe_tables(Some("t")).await.unwrap().tables.remove(0);
-            (status.rows, status.rejected_rows) == (round + 1, 1)
         };
-        was_in_both |= machine.run(main).finished();
+        machine.run(main).finished();
     }
-    assert!(was_in_both, "no kill came between the two commits");
+    machine.crash();
+    machine.run(async || check(Broker::start(LAKE).await, &Vec::from_iter(0..=LAST_ROUND), &[]).await).finished();
 }
 
 #[test]

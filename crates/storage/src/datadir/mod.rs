@@ -17,8 +17,9 @@
 //! file. It is in two journals only during its relocation. The journals are retired all at once, by
 //! one rename, after each of their logs is complete in its directory.
 //!
-//! `set_aside` empties a data directory whose journal is damaged.
+//! `names` flushes the directories of the logs at a start. `set_aside` empties a data directory whose journal is damaged.
 
+mod names;
 mod set_aside;
 
 use std::cell::Cell;
@@ -90,6 +91,7 @@ impl DataDir {
             // A start that was killed may have left names that are not durable, here and in
             // `journal`.
             rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
+            names::flush_log_dirs(dir).await?;
             remove_dir(&dir.join("journal.retired")).await?;
             match read_layout(dir).await? {
                 Some(layout) if layout.shards == shards => {

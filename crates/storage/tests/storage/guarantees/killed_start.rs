@@ -1,10 +1,9 @@
 //! A start that is killed leaves names that the next start sees, but that are not durable.
 
-use std::time::Duration;
+use ailurus_rt::sim::{MachineConfig, World, WorldConfig};
 
-use ailurus_model::ShardId;
-use ailurus_rt::sim::{DiskFaults, MachineConfig, World, WorldConfig};
-use ailurus_storage::{DataDir, Storage, StorageConfig};
+use super::early::{busy_log, segment_path};
+use super::*;
 
 async fn start(shards: u16) {
     let config = StorageConfig::tiny("/data");
@@ -28,6 +27,30 @@ fn the_start_after_a_killed_one_survives_a_power_failure() {
         world.disk(machine).crash();
         for file in ["/data/ailurus.version", "/data/journal/layout"] {
             assert!(world.disk(machine).find(file).is_some(), "seed {seed}: {file} is lost");
+        }
+    }
+}
+
+/// A later checkpoint could cover the offset of a segment that has returned.
+#[test]
+fn a_file_that_a_killed_process_has_removed_does_not_return() {
+    for (log_count, honour_flush_all) in [(1, true), (70, true), (70, false)] {
+        for seed in 0..8 {
+            let mut sim = sim(seed, DiskFaults { honour_flush_all, ..DiskFaults::default() });
+            let remove = move || async move {
+                let (_dir, storage, _) = open().await;
+                for replica in 1..=log_count {
+                    busy_log(&storage, replica, 100).await;
+                }
+                let path = segment_path().await.with_file_name("00000000000000000005-1.log");
+                rt::fs::write_durably(&path, b"after the end of the log").await.expect("it is written");
+                rt::fs::remove_file(&path).await.expect("it is removed");
+                path
+            };
+            let path = sim.run(remove).finished();
+            sim.run(|| start(1)).finished();
+            sim.crash();
+            assert!(sim.disk().find(path).is_none(), "{log_count} logs, seed {seed}");
         }
     }
 }

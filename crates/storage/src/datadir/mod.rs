@@ -410,20 +410,34 @@ pub(crate) struct RecoveredJournal {
     pub(crate) logs: RecoveredLogs,
 }
 
-/// Reads the journal in `dir` and the batches that it refers to. Revokes a last commit whose
-/// batches are incomplete; see [`crate::journal::commit`]. A damaged journal is not changed.
+/// Reads the journal in `dir` and the batches that it refers to, and revokes the incomplete commits
+/// at its end. A damaged journal is not changed.
 pub(crate) async fn recover_journal(
     config: &StorageConfig,
     dir: &Path,
     salt: u64,
 ) -> Result<RecoveredJournal, StorageError> {
+    let journal = recover_with_batches(config, dir, salt).await?;
+    for commit in &journal.scanned.incomplete {
+        rt::rare!("storage: a start revokes a commit whose blocks are incomplete");
+        tracing::info!(commit = commit.number, journal = %dir.display(), "a torn commit of the journal is dropped");
+        commit.revoke().await?;
+    }
+    Ok(journal)
+}
+
+/// Reads the journal in `dir` and the batches that it refers to. Revokes a last commit whose
+/// batches are incomplete; see [`crate::journal::commit`].
+async fn recover_with_batches(config: &StorageConfig, dir: &Path, salt: u64) -> Result<RecoveredJournal, StorageError> {
     let read = async |torn| {
         let mut collector = Collector::default();
         let scanned = scan(config, dir, salt, torn, &mut collector).await?;
         Ok::<_, StorageError>((scanned, collector.journaled(), collected_logs(config, dir, collector).await))
     };
-    let (damage, commit) = match read(None).await? {
-        (Scanned { in_doubt: Some(commit), .. }, _, Err(RebuildError::Differs(damage))) => (damage, commit),
+    let (damage, commit, later) = match read(None).await? {
+        (Scanned { in_doubt: Some(commit), incomplete, .. }, _, Err(RebuildError::Differs(damage))) => {
+            (damage, commit, incomplete)
+        }
         (scanned, journaled, logs) => {
             let logs = logs?;
             if scanned.in_doubt.is_some() && !rt::planted!("forget to flush referenced batches at a start") {
@@ -433,12 +447,13 @@ pub(crate) async fn recover_journal(
         }
     };
     // If a reference of an earlier commit differs, it differs without the last commit too.
-    let (scanned, journaled, logs) = match read(Some(commit.number)).await {
+    let (mut scanned, journaled, logs) = match read(Some(commit.number)).await {
         // The files that the commit has freed are gone, so it had been durable.
         Err(StorageError::Corrupt { .. }) => return Err(damage),
         read => read?,
     };
     let logs = logs?;
+    scanned.incomplete.extend(later);
     rt::rare!("storage: a start revokes a commit whose batches are incomplete");
     tracing::info!(commit = commit.number, reason = %damage, "the last commit of the journal is incomplete and is dropped");
     if !rt::planted!("drop a provisional commit without revoking it") {

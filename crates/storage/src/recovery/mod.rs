@@ -12,6 +12,7 @@
 //! - [`checkpoint`]: the state of a log without its entries.
 //! - [`scan`]: finds the commits of a journal, and decides whether its end is an incomplete write
 //!   or damage.
+//! - [`revocation`]: keeps an incomplete commit from returning.
 //! - [`collect`]: rebuilds the state of each log from the entries.
 //! - [`references`]: reads the batches that were written only to their segments.
 
@@ -19,4 +20,5 @@ pub(crate) mod checkpoint;
 pub(crate) mod collect;
 pub(crate) mod payload;
 pub(crate) mod references;
+pub(crate) mod revocation;
 pub(crate) mod scan;

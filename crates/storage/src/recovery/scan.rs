@@ -4,17 +4,19 @@
 //! The commits are followed by number through the files, beginning with the oldest file that is
 //! needed. The first commit that cannot be read ends the sequence. If any readable block proves
 //! that this commit had been flushed, the journal is damaged and is refused. Otherwise its write
-//! was incomplete: it was never reported as durable, and the next commit overwrites it.
+//! was incomplete: it was never reported as durable, and the start [revokes](super::revocation) it.
 //!
-//! A readable commit at the end may be incomplete too, if it is a [`ProvisionalCommit`].
+//! A readable commit at the end may be incomplete too, if it was written before its referenced
+//! batches were flushed; see [`crate::journal::commit`].
 
 use std::collections::VecDeque;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 
 use super::collect::Collector;
+use super::revocation::UnprovenCommit;
 use crate::StorageError;
 use crate::config::StorageConfig;
 use crate::journal::files::{JournalFile, JournalFiles, LiveFile, file_name, file_number, kept_number};
@@ -36,29 +38,12 @@ pub(crate) struct Scanned {
     /// Whether the journal was cleanly shut down.
     pub(crate) clean: bool,
     /// The last commit, if it is provisional and no later block proves that it was durable.
-    pub(crate) in_doubt: Option<ProvisionalCommit>,
+    pub(crate) in_doubt: Option<UnprovenCommit>,
+    /// The commits that lack one of their blocks, or the header of their file.
+    pub(crate) incomplete: Vec<UnprovenCommit>,
     /// Whether old content of a file is left in the padding of a valid commit. A power cut can
     /// spare the sectors with the entries, and lose the zeros after them.
     pub(crate) has_soiled_padding: bool,
-}
-
-/// A commit that was written before its referenced batches were flushed; see
-/// [`crate::journal::commit`].
-pub(crate) struct ProvisionalCommit {
-    pub(crate) number: u64,
-    file: File,
-    path: PathBuf,
-    at: u64,
-}
-
-impl ProvisionalCommit {
-    /// Makes the commit unreadable, durably. It would otherwise return if the next commit with its
-    /// number began another file.
-    pub(crate) async fn revoke(&self) -> Result<(), StorageError> {
-        let (written, _) = self.file.write_at(IoClass::Produce, self.at, DmaBuf::from_slice(&[0; BLOCK])).await;
-        written.map_err(StorageError::io("a write", &self.path))?;
-        self.file.sync_data(IoClass::Produce).await.map_err(StorageError::io("a flush", &self.path))
-    }
 }
 
 /// Reads the journal in `dir` and passes every valid entry to `collector`. The commit with the
@@ -95,28 +80,33 @@ pub(crate) async fn scan(
     for file in &files.headless {
         chain.look_for_later(file, None, 0).await.map_err(StorageError::io("a read", &file.path))?;
     }
+    let unneeded = files.headed.into_iter().map(|file| file.inner);
+    let spares: Vec<_> = unneeded.chain(files.headless).chain(files.blank).collect();
+    for file in spares.iter().filter(|file| !files.foreign.contains(&file.number)) {
+        chain.find_torn_first_commit(file).await.map_err(StorageError::io("a read", &file.path))?;
+    }
     if chain.flushed >= chain.expected {
         let what = format!("commit {} had been flushed and cannot be read", chain.expected);
         return Err(StorageError::corrupt(dir, what));
     }
-    for file in &kept {
-        trust(&file.inner).await?;
+    for file in kept.iter().map(|file| &file.inner).chain(&spares) {
+        trust(file).await?;
     }
     if files.next_file > 1 {
         // A killed process may have left file names, also those of spare files, that are not
         // durable yet.
         rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
     }
-    let spares = files.headed.into_iter().map(|file| file.inner).chain(files.headless).chain(files.blank).collect();
     let last = chain.expected - 1;
     let clean = chain.last.is_some_and(|(head, _)| head.flags.clean);
     let in_doubt = chain.in_doubt(&kept).filter(|_| !rt::planted!("trust a provisional commit without a check"));
-    let (files, has_soiled_padding) = (JournalFiles::new(kept, spares, files.next_file), chain.has_soiled_padding);
-    Ok(Scanned { files, last, clean, in_doubt, has_soiled_padding })
+    let Chain { incomplete, has_soiled_padding, .. } = chain;
+    let files = JournalFiles::new(kept, spares, files.next_file);
+    Ok(Scanned { files, last, clean, in_doubt, incomplete, has_soiled_padding })
 }
 
 /// Flushes a recovered file: its content may be only in a cache, which a power failure would lose
-/// (S12).
+/// (S12). A spare file may hold the unflushed revocation of a killed start.
 async fn trust(file: &JournalFile) -> Result<(), StorageError> {
     if !rt::planted!("omit every flush of the journal") {
         file.file.sync_data(IoClass::Produce).await.map_err(StorageError::io("a flush", &file.path))?;
@@ -136,11 +126,14 @@ struct FilesToScan {
     headless: Vec<JournalFile>,
     /// Files that were never used.
     blank: Vec<JournalFile>,
+    /// The numbers of the headless files that have a head with another salt.
+    foreign: Vec<u64>,
     next_file: u64,
 }
 
 async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<FilesToScan, StorageError> {
-    let mut files = FilesToScan { headed: Vec::new(), headless: Vec::new(), blank: Vec::new(), next_file: 1 };
+    let mut files =
+        FilesToScan { headed: Vec::new(), headless: Vec::new(), blank: Vec::new(), foreign: Vec::new(), next_file: 1 };
     let entries = rt::fs::read_dir(dir).await.map_err(StorageError::io("a listing", dir))?;
     let names = || entries.iter().filter_map(|entry| Some((entry.name.to_str()?, entry.len)));
     files.next_file += names().filter_map(|(name, _)| file_number(name).or(kept_number(name))).max().unwrap_or(0);
@@ -160,6 +153,10 @@ async fn open_files(config: &StorageConfig, dir: &Path, salt: u64) -> Result<Fil
         let block = read(&inner.file, 0, BLOCK).await.map_err(StorageError::io("a read", &inner.path))?;
         match FileHead::decode(&block) {
             Ok(head) if head.salt == salt => files.headed.push(Headed { inner, head }),
+            Ok(_) => {
+                files.foreign.push(number);
+                files.headless.push(inner);
+            }
             Err(FileHeadFault::Version(found)) => {
                 return Err(StorageError::Version { path: inner.path, found: found.to_string(), expected: VERSION });
             }
@@ -212,26 +209,23 @@ struct Chain {
     last: Option<(CommitHead, u64)>,
     /// The number of a commit that counts as unreadable.
     torn: Option<u64>,
+    /// See [`Scanned::incomplete`].
+    incomplete: Vec<UnprovenCommit>,
     /// See [`Scanned::has_soiled_padding`].
     has_soiled_padding: bool,
 }
 
 impl Chain {
     fn new(salt: u64, expected: u64, torn: Option<u64>) -> Self {
-        Chain { salt, expected, flushed: 0, last: None, torn, has_soiled_padding: false }
+        Chain { salt, expected, flushed: 0, last: None, torn, incomplete: Vec::new(), has_soiled_padding: false }
     }
 
     /// Returns the last commit in `files` if only its referenced batches can tell whether it is
     /// complete.
-    fn in_doubt(&self, files: &VecDeque<LiveFile>) -> Option<ProvisionalCommit> {
+    fn in_doubt(&self, files: &VecDeque<LiveFile>) -> Option<UnprovenCommit> {
         let (head, at) = self.last.filter(|(head, _)| head.flags.provisional && head.number > self.flushed)?;
         let live = files.iter().find(|file| file.file_seq == head.file_seq).expect("the commit was read there");
-        Some(ProvisionalCommit {
-            number: head.number,
-            file: live.inner.file.clone(),
-            path: live.inner.path.clone(),
-            at,
-        })
+        Some(UnprovenCommit::new(head.number, &live.inner, at))
     }
 
     /// Follows the commits through one file, if the sequence continues there. Returns the end of
@@ -262,7 +256,10 @@ impl Chain {
             if head.file_seq != file.head.file_seq || head.number != self.expected || Some(head.number) == self.torn {
                 break;
             }
-            let Some(entries) = check(&head, bytes, self.salt) else { break };
+            let Some(entries) = check(&head, bytes, self.salt) else {
+                self.incomplete.push(UnprovenCommit::new(head.number, &file.inner, at));
+                break;
+            };
             entries.iter().for_each(|(entry, payload)| visit(entry, payload));
             let padding = &bytes[COMMIT_HEAD_LEN + head.length as usize..];
             self.has_soiled_padding |= *padding != [0; BLOCK][..padding.len()];
@@ -273,6 +270,17 @@ impl Chain {
             rt::yield_if_needed().await;
         }
         Ok(at)
+    }
+
+    /// Records the next commit as incomplete if it begins the spare `file`, whose new header was
+    /// lost. A later commit in the file shows that this loss is damage.
+    async fn find_torn_first_commit(&mut self, file: &JournalFile) -> io::Result<()> {
+        let block = read(&file.file, BLOCK as u64, BLOCK).await?;
+        if CommitHead::peek(&block).is_some_and(|head| head.number == self.expected) {
+            self.incomplete.push(UnprovenCommit::new(self.expected, file, BLOCK as u64));
+            self.look_for_later(file, None, 0).await?;
+        }
+        Ok(())
     }
 
     /// Returns whether a commit at `at` with this head could prove a later flush. Each earlier

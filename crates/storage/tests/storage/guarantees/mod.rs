@@ -37,6 +37,7 @@ mod set_aside;
 mod spill;
 mod stalled;
 mod time_search;
+mod torn;
 mod warnings;
 
 const TERM: Term = Term(1);

@@ -7,6 +7,8 @@
 //!   end of an extension. They try again if segments were removed or compacted while they waited
 //!   for the disk. The only file that a reader writes is a lost index file.
 //! - After a failed write or flush nothing is written until the log is opened again.
+//! - The flushes of segments do not overlap. The kernel reports a lost write to only one of them, so
+//!   the other one would vouch for lost bytes.
 
 use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::path::{Path, PathBuf};
@@ -15,7 +17,7 @@ use std::time::Duration;
 
 use ailurus_base::sync::{Semaphore, Units};
 use ailurus_model::{Offset, ReplicaId};
-use ailurus_rt::{File, Gate, Pass};
+use ailurus_rt::{File, Gate, IoClass, Pass};
 
 use super::dir::{SegmentDir, create_log_dir};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
@@ -35,6 +37,8 @@ pub(crate) struct SegmentFiles {
     list: RefCell<SegmentList>,
     /// Held by the task that changes files.
     writer: Rc<Semaphore>,
+    /// Held by the task that flushes a segment.
+    flusher: Rc<Semaphore>,
     /// Counts the background tasks that work on these files.
     gate: Gate,
     /// Whether the growing segment may get a [large reservation](super::write::reserve).
@@ -50,6 +54,7 @@ impl SegmentFiles {
             replica,
             list,
             writer: Semaphore::new(1),
+            flusher: Semaphore::new(1),
             gate: Gate::new(),
             is_busy: Cell::new(false),
         }
@@ -152,6 +157,13 @@ impl SegmentFiles {
     /// Returns `result`. Any error takes the log offline, because its files are then uncertain.
     pub(super) fn fail_on_any<T>(&self, result: Result<T, SegmentError>) -> Result<T, SegmentError> {
         result.inspect_err(|_| self.list.borrow_mut().fail())
+    }
+
+    /// Flushes `file`, which is the segment at `path`. An error takes the log offline.
+    pub(super) async fn flush_segment(&self, file: &File, path: &Path, class: IoClass) -> Result<(), SegmentError> {
+        let _turn = self.flusher.acquire(1).await;
+        self.check_online()?;
+        self.fail_on_any(file.sync_data(class).await.map_err(SegmentError::io("flush", path)))
     }
 
     /// Opens the segment `id`, which begins at `base`, for a reader. If the segment is removed or

@@ -657,6 +657,8 @@ fn check_at_last(mut sim: Sim, world: World, liar: Liar, mix: Mix) {
         let (_dir, storage, logs) =
             open(liar, mix, FormatLevel::NEWEST).await.expect("the disk does not fail any more");
         check_recovered(&logs, &world).await;
+        let offline: Vec<_> = logs.iter().filter(|log| log.failed()).map(|log| log.id().replica).collect();
+        assert_eq!(offline, [], "logs are offline on a sound disk");
         check_erased(&logs).await;
         storage.shutdown().await;
     })

@@ -332,9 +332,9 @@ impl SegmentList {
     }
 
     /// Records that a flush has ended without an error. Returns `None` if files were removed or
-    /// replaced since it began, because it proves nothing then.
+    /// replaced since it began, or the log is offline, because it proves nothing then.
     pub(crate) fn end_flush(&mut self, pending: PendingFlush) -> Option<SegmentCheckpoint> {
-        if pending.revision != self.revision {
+        if pending.revision != self.revision || self.failed() {
             return None;
         }
         let end = pending.checkpoint.end;

@@ -3,13 +3,15 @@
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
+use std::time::Duration;
 
 use ailurus_model::{Index, Offset};
-use ailurus_rt::fs;
 use ailurus_rt::sim::{Dice, DiskFaults, DiskOp, Outcome, Sim, SimConfig};
+use ailurus_rt::{self as rt, fs};
 
 use super::model::{Model, dir, shard, tiny};
 use super::random::{Shared, checkpoint, live, open};
+use crate::LogConfig;
 use crate::segment::format::frame::FrameBody;
 use crate::segment::{SegmentError, SegmentFrame, SegmentSet};
 
@@ -179,6 +181,55 @@ fn the_files_of_a_removed_log_are_deleted() {
         set.files().remove().await.expect("removes");
         assert!(!fs::exists(&dir()).await.expect("answers"));
         assert!(matches!(append(&model, &set).await, Err(SegmentError::Offline { .. })));
+    };
+    sim.run(main).finished();
+}
+
+/// Returns a log whose growing segment is in a checkpoint, and has one more frame that is not
+/// flushed. The next flush fails.
+async fn before_a_failed_flush(model: &Shared) -> Rc<SegmentSet> {
+    let set = open(model).await;
+    set.set_config(LogConfig::default());
+    (0..5).for_each(|_| model.borrow_mut().grow());
+    append(model, &set).await.expect("appends");
+    checkpoint(model, &set).await.expect("flushes");
+    model.borrow_mut().grow();
+    append(model, &set).await.expect("appends");
+    rt::sim::with_disk(|disk| disk.fail_nth(DiskOp::Flush, 0));
+    set
+}
+
+/// The kernel reports a lost write to one flush only, which may not be the one that needs it.
+#[test]
+fn no_flush_succeeds_beside_one_that_fails() {
+    for (seed, is_early) in (0..20).flat_map(|seed| [(seed, false), (seed, true)]) {
+        let (mut sim, model) = machine(seed, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
+        let main = async move || {
+            let set = before_a_failed_flush(&model).await;
+            model.borrow_mut().grow();
+            let (lock, index) = set.early_frames().try_begin().expect("the segment is listed");
+            let frames = model.borrow().between(index, model.borrow().end().index);
+            let written = set.early_frames().write(lock, &frames).await.expect("writes");
+            let other = set.clone();
+            let of_drain = rt::spawn(rt::TaskClass::Compaction, async move { other.flusher().flush().await });
+            let is_flushed = match is_early {
+                true => set.early_frames().flush(written).await.is_ok(),
+                false => set.flusher().flush().await.is_ok(),
+            };
+            assert_eq!([is_flushed, of_drain.await.is_ok()], [false, false], "seed {seed}, early: {is_early}");
+        };
+        sim.run(main).finished();
+    }
+}
+
+#[test]
+fn a_flush_of_the_file_system_gives_no_checkpoint_after_a_failed_one_of_the_file() {
+    let (mut sim, model) = machine(1, DiskFaults::default());
+    let main = async move || {
+        let set = before_a_failed_flush(&model).await;
+        let pending = set.flusher().begin_flush();
+        assert!(set.flusher().flush().await.is_err());
+        assert!(set.flusher().end_flush(pending).is_none());
     };
     sim.run(main).finished();
 }

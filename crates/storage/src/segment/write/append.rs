@@ -154,10 +154,10 @@ impl<'a> SegmentWriter<'a> {
     /// Flushes early frames; see [`super::early::EarlyFrames::flush`].
     pub(super) async fn flush_early(&self, frames: &UnflushedFrames) -> Result<(), SegmentError> {
         if !ailurus_rt::planted!("forget to flush an early write")
-            && let Err(error) = frames.file.sync_data(IoClass::Produce).await
+            && let Err(error) = self.files.flush_segment(&frames.file, &frames.path, IoClass::Produce).await
         {
             self.growing(Growing::discard_write);
-            return Err(SegmentError::io("flush", &frames.path)(error));
+            return Err(error);
         }
         self.growing(|growing| growing.on_written_early(frames.end));
         Ok(())

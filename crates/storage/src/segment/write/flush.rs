@@ -58,7 +58,7 @@ impl<'a> SegmentFlusher<'a> {
     }
 
     /// Completes a flush that returned without an error. Returns `None` if segments were removed or
-    /// compacted in the meantime, because the flush proves nothing then.
+    /// compacted in the meantime, or the log has gone offline, because the flush proves nothing then.
     pub(crate) fn end_flush(&self, pending: PendingFlush) -> Option<SegmentCheckpoint> {
         self.files.list_mut().end_flush(pending)
     }
@@ -77,7 +77,7 @@ impl<'a> SegmentFlusher<'a> {
         let Unflushed { files, names, dir } = self.files.list().unflushed();
         for (id, path) in files {
             let file = self.files.shard().file(id, &path).await.map_err(SegmentError::io("open", &path))?;
-            file.sync_data(IoClass::Raft).await.map_err(SegmentError::io("flush", &path))?;
+            self.files.flush_segment(&file, &path, IoClass::Raft).await?;
         }
         if names {
             fs::sync_dir(self.files.dir().path()).await.map_err(SegmentError::io("flush", self.files.dir().path()))?;

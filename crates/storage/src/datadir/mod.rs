@@ -17,7 +17,8 @@
 //! file. It is in two journals only during its relocation. The journals are retired all at once, by
 //! one rename, after each of their logs is complete in its directory.
 //!
-//! `names` flushes the directories of the logs at a start. `set_aside` empties a data directory whose journal is damaged.
+//! `names` flushes the directories of the logs at a start. `set_aside` empties a data directory
+//! whose journal is damaged.
 
 mod names;
 mod set_aside;
@@ -37,6 +38,7 @@ use crate::position::LogPosition;
 use crate::recovery::checkpoint::CheckpointFile;
 use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, RecoveredLogs};
 use crate::recovery::references::{RebuildError, read_referenced};
+use crate::recovery::revocation::UnprovenCommit;
 use crate::recovery::scan::{Scanned, scan};
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentError, SegmentSet, SegmentShard, create_log_dir};
 use crate::spill::{ExtentList, FoundExtents, HeldExtent, NamedExtents, SpillFiles, find_extents, read_content};
@@ -91,7 +93,9 @@ impl DataDir {
             // A start that was killed may have left names that are not durable, here and in
             // `journal`.
             rt::fs::sync_dir(dir).await.map_err(StorageError::io("a flush", dir))?;
-            names::flush_log_dirs(dir).await?;
+            if !config.is_hollow {
+                names::flush_log_dirs(dir, &log_dirs(dir).await?, open_volume(dir).await?).await?;
+            }
             remove_dir(&dir.join("journal.retired")).await?;
             match read_layout(dir).await? {
                 Some(layout) if layout.shards == shards => {
@@ -196,9 +200,8 @@ impl DataDir {
         let kept: BTreeSet<PathBuf> =
             kept.into_iter().map(|(topic, replica)| log_dir(&self.dir, topic, replica)).collect();
         let mut others = Vec::new();
-        for topic in list(&self.dir.join("topics")).await? {
-            let logs = list(&topic).await?;
-            others.extend(logs.into_iter().filter(|log| is_log_dir(log) && !kept.contains(log)));
+        for log in log_dirs(&self.dir).await? {
+            others.extend((!kept.contains(&log)).then_some(log));
             rt::yield_if_needed().await;
         }
         Ok(others)
@@ -240,6 +243,16 @@ async fn lock(dir: &Path) -> Result<rt::fs::Lock, StorageError> {
         std::io::ErrorKind::WouldBlock => StorageError::InUse(dir.to_owned()),
         _ => StorageError::io("a lock", dir)(error),
     })
+}
+
+/// Returns the directories of all logs in the data directory `dir`.
+async fn log_dirs(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
+    let mut logs = Vec::new();
+    for topic in list(&dir.join("topics")).await? {
+        logs.extend(list(&topic).await?.into_iter().filter(|log| is_log_dir(log)));
+        rt::yield_if_needed().await;
+    }
+    Ok(logs)
 }
 
 /// Returns whether the path has a name that [`log_dir`] creates. Other directories do not belong to
@@ -418,12 +431,18 @@ pub(crate) async fn recover_journal(
     salt: u64,
 ) -> Result<RecoveredJournal, StorageError> {
     let journal = recover_with_batches(config, dir, salt).await?;
-    for commit in &journal.scanned.incomplete {
+    revoke_torn(dir, &journal.scanned.incomplete).await?;
+    Ok(journal)
+}
+
+/// Revokes `commits` of the journal in `dir`, which lack some of their blocks.
+async fn revoke_torn(dir: &Path, commits: &[UnprovenCommit]) -> Result<(), StorageError> {
+    for commit in commits {
         rt::rare!("storage: a start revokes a commit whose blocks are incomplete");
         tracing::info!(commit = commit.number, journal = %dir.display(), "a torn commit of the journal is dropped");
         commit.revoke().await?;
     }
-    Ok(journal)
+    Ok(())
 }
 
 /// Reads the journal in `dir` and the batches that it refers to. Revokes a last commit whose
@@ -447,13 +466,14 @@ async fn recover_with_batches(config: &StorageConfig, dir: &Path, salt: u64) -> 
         }
     };
     // If a reference of an earlier commit differs, it differs without the last commit too.
-    let (mut scanned, journaled, logs) = match read(Some(commit.number)).await {
+    let (scanned, journaled, logs) = match read(Some(commit.number)).await {
         // The files that the commit has freed are gone, so it had been durable.
         Err(StorageError::Corrupt { .. }) => return Err(damage),
         read => read?,
     };
     let logs = logs?;
-    scanned.incomplete.extend(later);
+    // Once the commit is revoked, no scan finds those after it.
+    revoke_torn(dir, &later).await?;
     rt::rare!("storage: a start revokes a commit whose batches are incomplete");
     tracing::info!(commit = commit.number, reason = %damage, "the last commit of the journal is incomplete and is dropped");
     if !rt::planted!("drop a provisional commit without revoking it") {

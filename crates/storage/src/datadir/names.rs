@@ -1,4 +1,4 @@
-//! Makes the names below `topics` durable at a start.
+//! Makes the names in the directories of the logs durable at a start.
 //!
 //! A killed process may have removed or renamed files without flushing their directories. The logs
 //! rely on the names that they find, so a power cut must not bring the earlier ones back.
@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use ailurus_rt as rt;
 
-use super::{is_log_dir, list, open_volume};
 use crate::StorageError;
 
 /// Maximum number of directories that are flushed one by one if the file system can be flushed as a
@@ -16,16 +15,15 @@ const FLUSH_EACH_MAX: usize = 64;
 /// Number of directories that are flushed at the same time.
 const FLUSHES_AT_ONCE: usize = 8;
 
-/// Flushes the directories of all logs in the data directory `dir`.
-pub(super) async fn flush_log_dirs(dir: &Path) -> Result<(), StorageError> {
-    let (topics, mut logs) = (dir.join("topics"), Vec::new());
-    for topic in list(&topics).await? {
-        logs.extend(list(&topic).await?.into_iter().filter(|log| is_log_dir(log)));
-    }
-    if logs.len() > FLUSH_EACH_MAX
-        && let Some(volume) = open_volume(dir).await?
-    {
-        return volume.flush().await.map_err(StorageError::io("a flush", &topics));
+/// Flushes the directories `logs` of the data directory `dir`. `volume` is their file system, if it
+/// can be flushed as a whole.
+pub(super) async fn flush_log_dirs(
+    dir: &Path,
+    logs: &[PathBuf],
+    volume: Option<rt::fs::Volume>,
+) -> Result<(), StorageError> {
+    if let Some(volume) = volume.filter(|_| logs.len() > FLUSH_EACH_MAX) {
+        return volume.flush().await.map_err(StorageError::io("a flush", dir));
     }
     for group in logs.chunks(FLUSHES_AT_ONCE) {
         let flushes: Vec<_> = group.iter().map(|log| rt::spawn(rt::TaskClass::Cluster, flush(log.clone()))).collect();

@@ -7,8 +7,8 @@
 //!   end of an extension. They try again if segments were removed or compacted while they waited
 //!   for the disk. The only file that a reader writes is a lost index file.
 //! - After a failed write or flush nothing is written until the log is opened again.
-//! - The flushes of segments do not overlap. The kernel reports a lost write to only one of them, so
-//!   the other one would vouch for lost bytes.
+//! - The flushes of one log's segments do not overlap. The kernel reports a lost write once for
+//!   each open file, so one of two flushes would report success for lost bytes.
 
 use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::path::{Path, PathBuf};

@@ -32,8 +32,8 @@ pub(super) struct RoundSchedule {
     /// The time that is left for `bytes`.
     time: Duration,
     bytes: u64,
-    /// The parts of `bytes`, for each log that is left. They are those of the round's beginning:
-    /// tails that grow would otherwise use up the time of the last logs.
+    /// The size of each remaining log when the round began. With their current sizes, tails that
+    /// grow would use up the time of the last logs.
     sizes: VecDeque<u64>,
     /// Whether the round retires journal files. Other rounds wait for it, because its tails include
     /// theirs.

@@ -98,7 +98,8 @@ fn a_rollback_of_either_table_brings_no_replaced_record_back() {
 
 #[test]
 fn a_retry_continues_after_a_kill_at_any_write() {
-    // Other writes vary the count, so the kill of this round waits for the first commit instead.
+    // Other tasks also put objects, so a count of puts can miss the moment between the two commits.
+    // The kill of the last round waits for that moment.
     const LAST_ROUND: i64 = 14;
     let mut machine = machine();
     machine.run(async || create(Broker::start(LAKE).await, &[]).await).finished();

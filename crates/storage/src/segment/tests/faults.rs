@@ -201,7 +201,7 @@ async fn before_a_failed_flush(model: &Shared) -> Rc<SegmentSet> {
 
 /// The kernel reports a lost write to one flush only, which may not be the one that needs it.
 #[test]
-fn no_flush_succeeds_beside_one_that_fails() {
+fn no_flush_succeeds_while_another_fails() {
     for (seed, is_early) in (0..20).flat_map(|seed| [(seed, false), (seed, true)]) {
         let (mut sim, model) = machine(seed, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
         let main = async move || {

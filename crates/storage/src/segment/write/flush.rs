@@ -58,7 +58,7 @@ impl<'a> SegmentFlusher<'a> {
     }
 
     /// Completes a flush that returned without an error. Returns `None` if segments were removed or
-    /// compacted in the meantime, or the log has gone offline, because the flush proves nothing then.
+    /// compacted meanwhile, or the log has gone offline, because the flush proves nothing then.
     pub(crate) fn end_flush(&self, pending: PendingFlush) -> Option<SegmentCheckpoint> {
         self.files.list_mut().end_flush(pending)
     }

@@ -35,7 +35,7 @@ fn journal_blocks(disk: &mut SimDisk) -> BTreeMap<Place, Vec<u8>> {
     blocks
 }
 
-/// Cuts the power, after which the disk has `block` at this place.
+/// Cuts the power, and stores `block` at this place.
 fn crash_with(sim: &mut Sim, (path, at): &Place, block: &[u8]) {
     sim.crash();
     let mut disk = sim.disk();
@@ -84,8 +84,8 @@ fn count_at_start(sim: &mut Sim) -> usize {
     start_and_append(sim, 0, Duration::ZERO).len()
 }
 
-/// Commits one more batch, and returns the blocks that this has changed, except for the one with the
-/// header of the commit.
+/// Commits one more batch, and returns the blocks that this has changed, except for the one with
+/// the header of the commit.
 fn commit_batch(sim: &mut Sim) -> Vec<(Place, Vec<u8>)> {
     let before = journal_blocks(&mut sim.disk());
     start_and_append(sim, LEN, Duration::from_secs(1));
@@ -94,7 +94,7 @@ fn commit_batch(sim: &mut Sim) -> Vec<(Place, Vec<u8>)> {
     after.filter(|(place, block)| is_new(place, block) && !block.starts_with(b"ACMT")).collect()
 }
 
-/// The next process writes the same header into the next file, and a producer may repeat its batch.
+/// A later write can supply that block: the header of the next file, or a part of a repeated batch.
 #[test]
 fn a_torn_commit_does_not_return_when_its_missing_block_is_written() {
     let mut positions = Vec::new();

@@ -121,6 +121,20 @@ impl Drop for SimLock {
     }
 }
 
+/// A flush that a task waits for. If the task stops waiting, an error of the flush is lost.
+struct RunningFlush<'a> {
+    machine: &'a SimMachine,
+    flush: Option<Flush>,
+}
+
+impl Drop for RunningFlush<'_> {
+    fn drop(&mut self) {
+        if let Some(flush) = self.flush.take().and_then(Flush::cancelled) {
+            _ = self.machine.disk.borrow_mut().flush_end(flush);
+        }
+    }
+}
+
 /// The disk operations that a task waits for.
 impl SimMachine {
     /// Performs one operation on a file. The seed decides whether the operation takes effect when
@@ -150,10 +164,10 @@ impl SimMachine {
     /// Performs one flush. It covers the operations that took effect before it began, and makes
     /// them durable when it completes.
     pub(crate) async fn flush(&self, begin: impl FnOnce(&mut SimDisk) -> io::Result<Flush>) -> io::Result<()> {
-        let flush = begin(&mut self.disk.borrow_mut())?;
+        let mut running = RunningFlush { machine: self, flush: Some(begin(&mut self.disk.borrow_mut())?) };
         self.latency(DiskOp::Flush).await;
         self.shared.note(0xf1);
-        self.disk.borrow_mut().flush_end(flush)
+        self.disk.borrow_mut().flush_end(running.flush.take().expect("a flush ends once"))
     }
 
     fn latency(&self, op: DiskOp) -> Sleep {

@@ -15,6 +15,15 @@ pub struct Flush {
     pub(super) scope: FlushScope,
     pub(super) upto: u64,
     pub(super) boot: u64,
+    pub(super) is_cancelled: bool,
+}
+
+impl Flush {
+    /// Marks the flush of a file as cancelled: it can still fail and lose data, but makes nothing
+    /// durable. Returns `None` for other flushes, which do not consume the error of a file.
+    pub(crate) fn cancelled(self) -> Option<Flush> {
+        matches!(self.scope, FlushScope::File(..)).then_some(Flush { is_cancelled: true, ..self })
+    }
 }
 
 #[derive(Debug)]
@@ -29,6 +38,6 @@ pub(super) enum FlushScope {
 pub(super) enum FlushOutcome {
     Done,
     Failed,
-    /// The flush reports success without having any effect, because `honour_flush` is off.
+    /// The flush has no effect, because it was cancelled or `honour_flush` is off.
     Ignored,
 }

@@ -580,7 +580,8 @@ impl SimDisk {
             return Err(EBADF.into());
         }
         let is_supported = self.faults.honour_flush_all || !matches!(flush.scope, FlushScope::All);
-        let outcome = match (self.strike(DiskOp::Flush), self.faults.honour_flush && is_supported) {
+        let has_effect = self.faults.honour_flush && is_supported && !flush.is_cancelled;
+        let outcome = match (self.strike(DiskOp::Flush), has_effect) {
             (true, _) => FlushOutcome::Failed,
             (false, true) => FlushOutcome::Done,
             (false, false) => FlushOutcome::Ignored,
@@ -622,7 +623,7 @@ impl SimDisk {
     }
 
     fn flush_of(&self, scope: FlushScope) -> Flush {
-        Flush { scope, upto: self.seq, boot: self.boot }
+        Flush { scope, upto: self.seq, boot: self.boot, is_cancelled: false }
     }
 
     // -- names ------------------------------------------------------------------------------------

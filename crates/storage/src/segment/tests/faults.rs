@@ -233,3 +233,15 @@ fn a_flush_of_the_file_system_gives_no_checkpoint_after_a_failed_one_of_the_file
     };
     sim.run(main).finished();
 }
+
+#[test]
+fn the_error_of_a_cancelled_flush_takes_the_log_offline() {
+    let (mut sim, model) = machine(1, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
+    let main = async move || {
+        let set = before_a_failed_flush(&model).await;
+        assert!(rt::timeout(Duration::from_micros(100), set.flusher().flush()).await.is_err(), "it is cancelled");
+        assert!(set.flusher().flush().await.is_err());
+        assert!(set.files().check_online().is_err());
+    };
+    sim.run(main).finished();
+}

@@ -157,7 +157,7 @@ impl Storage {
             let extents = datadir::extents_of(&config, &spill, &logs).await?;
             spill.attach(&journal);
             journal.create_first_file().await?;
-            let writer = CommitWriter::new(journal.clone(), scanned.in_doubt.is_some());
+            let writer = CommitWriter::new(journal.clone(), scanned.in_doubt.is_some(), scanned.to_rewrite);
             let shared = SharedStorage::new(layout.shards, scanned.clean, config, journal, segments, spill, volume);
             let storage = Rc::new(Storage {
                 logs: ShardLogs::new(shared.clone()),

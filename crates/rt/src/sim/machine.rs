@@ -203,6 +203,11 @@ impl SimMachine {
         self.disk_jitter.below(2) == 0
     }
 
+    /// Decides whether the machine keeps its power after its process has ended itself.
+    pub(crate) fn draw_keeps_power(&self) -> bool {
+        self.disk_jitter.below(2) == 0
+    }
+
     /// Returns a number that depends on all random choices of this machine so far.
     pub(crate) fn next_random(&self) -> u64 {
         mix(self.disk_jitter.next() ^ self.disk.borrow_mut().next_random())

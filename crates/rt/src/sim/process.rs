@@ -25,7 +25,8 @@ pub enum Outcome<T> {
     Crashed,
     /// The process was killed. Its machine still has all unflushed data.
     Killed,
-    /// The process ended itself with [`crate::fatal()`]. The machine then also lost power.
+    /// The process ended itself with [`crate::fatal()`]. The seed decides whether the machine has
+    /// also lost power, or keeps its unflushed data for the next process.
     Fatal(Fatal),
 }
 

@@ -580,8 +580,8 @@ impl World {
         }
     }
 
-    /// Ends the process on `machine`, if one runs. Unless the process has finished or was killed,
-    /// the machine loses power.
+    /// Ends the process on `machine`, if one runs. The machine loses power in a crash, and after
+    /// half of the fatal errors.
     fn end(&mut self, machine: MachineId, how: Life) {
         self.take_choices(machine);
         let node = self.node_mut(machine);
@@ -590,6 +590,7 @@ impl World {
         match how {
             Life::Finished => {}
             Life::Killed => node.machine.disk.borrow_mut().process_killed(),
+            Life::Fatal(_) if node.machine.draw_keeps_power() => node.machine.disk.borrow_mut().process_killed(),
             _ => {
                 node.machine.disk.borrow_mut().crash();
                 node.machine.shared.with_network(|network| network.machine_crashed(machine));

@@ -37,7 +37,7 @@ use crate::config::{LogConfig, StorageConfig};
 use crate::position::LogPosition;
 use crate::recovery::checkpoint::CheckpointFile;
 use crate::recovery::collect::{Collector, EndedLog, Journaled, RecoveredLog, RecoveredLogs};
-use crate::recovery::references::{RebuildError, read_referenced};
+use crate::recovery::references::{RebuildError, read_referenced, rewrite_and_check};
 use crate::recovery::revocation::UnprovenCommit;
 use crate::recovery::scan::{Scanned, scan};
 use crate::segment::{OpenAt, SegmentCheckpoint, SegmentError, SegmentSet, SegmentShard, create_log_dir};
@@ -509,7 +509,7 @@ async fn rewrite_referenced(config: &StorageConfig, logs: &RecoveredLogs) -> Res
     for found in logs.iter().filter_map(|(_, found)| found.as_ref().ok()) {
         let Some(end) = found.early_end else { continue };
         let dir = log_dir(&config.dir, found.checkpoint.topic, found.replica);
-        crate::segment::rewrite_early(&dir, &segment_checkpoint(&dir, found)?, end, config.direct_io).await?;
+        rewrite_and_check(found, &dir, &segment_checkpoint(&dir, found)?, end, config.direct_io).await?;
     }
     Ok(())
 }

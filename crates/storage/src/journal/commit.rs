@@ -31,6 +31,7 @@ use super::Journal;
 use super::deferred::DeferredBatches;
 use super::format::{BLOCK, PROVISIONAL_VERSION};
 use super::open_commit::{Due, OpenCommit};
+use super::rewrite::BlocksToRewrite;
 use super::synchronous::{self, SynchronousHead};
 use crate::disk_error::is_full;
 use crate::pages::Pages;
@@ -49,6 +50,9 @@ pub(crate) struct CommitWriter {
     /// When the next commit is due at the latest, if the last one is provisional.
     proof_due: Option<Due>,
     synchronous: SynchronousHead,
+    /// The recovered blocks for which the start had no disk space. They are stored before the first
+    /// commit, because that commit states that they were flushed.
+    to_rewrite: Vec<BlocksToRewrite>,
 }
 
 /// The place of a commit in the journal's files.
@@ -60,11 +64,12 @@ struct CommitPlace {
 
 impl CommitWriter {
     /// Creates the writer of `journal`, whose last commit may be provisional.
-    pub(crate) fn new(journal: Rc<Journal>, is_last_provisional: bool) -> Self {
+    pub(crate) fn new(journal: Rc<Journal>, is_last_provisional: bool, to_rewrite: Vec<BlocksToRewrite>) -> Self {
         CommitWriter {
             journal,
             proof_due: is_last_provisional.then(proof_due),
             synchronous: SynchronousHead::default(),
+            to_rewrite,
         }
     }
 
@@ -143,6 +148,9 @@ impl CommitWriter {
     /// Makes a commit durable. Returns false if the journal is closed and the disk has no space for
     /// it. No commit may follow then, because its number would leave a gap.
     async fn commit(&mut self, mut commit: OpenCommit) -> bool {
+        if !self.to_rewrite.is_empty() && Box::pin(self.rewrite_recovered()).await.is_none() {
+            return false;
+        }
         let (number, length) = (commit.number, commit.length());
         let place = match commit.has_deferred() {
             true => Box::pin(self.store_with_deferred(&mut commit)).await,
@@ -173,6 +181,15 @@ impl CommitWriter {
         true
     }
 
+    /// Stores the recovered blocks. Returns `None` if the journal is closed and the disk is full.
+    async fn rewrite_recovered(&mut self) -> Option<()> {
+        for mut blocks in std::mem::take(&mut self.to_rewrite) {
+            self.write(&mut blocks.pages, &blocks.file, blocks.at).await?;
+            flush(&self.journal, &blocks.file).await;
+        }
+        Some(())
+    }
+
     fn on_head_flushed(&mut self) {
         self.synchronous.on_flushed(self.journal.files.borrow().head().expect("a commit is in the head"));
     }
@@ -190,7 +207,7 @@ impl CommitWriter {
             commit.report_written();
             return Some(place);
         }
-        self.write(&mut pages, &place).await?;
+        self.write(&mut pages, &place.file, place.at).await?;
         commit.report_written();
         flush(&self.journal, &place.file).await;
         Some(place)
@@ -251,7 +268,7 @@ impl CommitWriter {
         commit.flags.provisional = true;
         let (place, mut pages) = self.seal(commit).await?;
         let blocks = pages.freeze();
-        self.write(&mut pages, &place).await?;
+        self.write(&mut pages, &place.file, place.at).await?;
         let (journal, file) = (self.journal.clone(), place.file.clone());
         let flushed = rt::spawn(rt::TaskClass::Raft, async move { flush(&journal, &file).await });
         let failed = deferred.until_flushed().await;
@@ -275,7 +292,7 @@ impl CommitWriter {
         if !rt::planted!("write a commit again without revoking it") {
             let mut zeros = Pages::default();
             zeros.copy(&[0; BLOCK], 0);
-            self.write(&mut zeros, place).await?;
+            self.write(&mut zeros, &place.file, place.at).await?;
             flush(&self.journal, &place.file).await;
         }
         self.journal.files.borrow_mut().end_head();
@@ -298,10 +315,10 @@ impl CommitWriter {
         Some((CommitPlace { file, file_seq, at }, pages))
     }
 
-    /// Writes `pages` to `place`. Returns `None` if the journal is closed and the disk is full.
-    async fn write(&self, pages: &mut Pages, place: &CommitPlace) -> Option<()> {
-        if let Err(error) = pages.write(&place.file, IoClass::Produce, place.at).await
-            && !Box::pin(self.journal.write_again(error, pages, &place.file, place.at)).await
+    /// Writes `pages` to `file`. Returns `None` if the journal is closed and the disk is full.
+    async fn write(&self, pages: &mut Pages, file: &File, at: u64) -> Option<()> {
+        if let Err(error) = pages.write(file, IoClass::Produce, at).await
+            && !Box::pin(self.journal.write_again(error, pages, file, at)).await
         {
             return None;
         }

@@ -34,6 +34,7 @@ pub(crate) mod pace;
 pub(crate) mod recent;
 pub(crate) mod reference;
 pub(crate) mod remnants;
+pub(crate) mod rewrite;
 mod synchronous;
 
 use std::cell::{Cell, RefCell};

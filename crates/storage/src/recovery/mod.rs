@@ -12,12 +12,14 @@
 //! - [`checkpoint`]: the state of a log without its entries.
 //! - [`scan`]: finds the commits of a journal, and decides whether its end is an incomplete write
 //!   or damage.
+//! - [`end`]: stores the last blocks again, because their flush may have failed.
 //! - [`revocation`]: keeps an incomplete commit from returning.
 //! - [`collect`]: rebuilds the state of each log from the entries.
 //! - [`references`]: reads the batches that were written only to their segments.
 
 pub(crate) mod checkpoint;
 pub(crate) mod collect;
+mod end;
 pub(crate) mod payload;
 pub(crate) mod references;
 pub(crate) mod revocation;

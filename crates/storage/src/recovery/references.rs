@@ -7,10 +7,11 @@
 use std::path::Path;
 
 use super::collect::{LoggedEntry, RecoveredLog};
+use super::end::changed;
 use crate::StorageError;
 use crate::disk_error::is_unreadable;
 use crate::journal::reference::BatchReference;
-use crate::segment::{SegmentCheckpoint, SegmentError, SegmentFrame, read_early};
+use crate::segment::{EarlyEnd, SegmentCheckpoint, SegmentError, SegmentFrame, read_early, rewrite_early};
 
 /// The reason why the logs of a journal cannot be rebuilt.
 pub(crate) enum RebuildError {
@@ -61,6 +62,24 @@ pub(crate) async fn read_referenced(
     found.frames.splice(..0, unread.into_iter().map(|(sequence, _)| sequence).zip(frames));
     found.early_end = Some(end);
     Ok(())
+}
+
+/// Stores the batches that [`read_referenced`] has read up to `end` again, because their flush may
+/// have failed. Fails if the file has lost them since that read.
+pub(crate) async fn rewrite_and_check(
+    found: &RecoveredLog,
+    dir: &Path,
+    checkpoint: &SegmentCheckpoint,
+    end: EarlyEnd,
+    direct_io: bool,
+) -> Result<(), StorageError> {
+    rewrite_early(dir, checkpoint, end, direct_io).await?;
+    let expected = found.frames.iter().map(|(_, frame)| frame).take_while(|frame| frame.index < end.index);
+    match read_early(dir, checkpoint, expected.clone().count(), direct_io).await {
+        Ok((stored, _)) if expected.eq(&stored) => Ok(()),
+        Ok(_) | Err(SegmentError::Corrupt { .. }) => Err(changed(dir)),
+        Err(error) => Err(error.into()),
+    }
 }
 
 fn is_same(entry: &LoggedEntry, frame: &SegmentFrame) -> bool {

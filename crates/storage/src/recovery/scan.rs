@@ -16,6 +16,7 @@ use std::path::Path;
 use ailurus_rt::{self as rt, DmaBuf, File, IoClass, OpenOptions};
 
 use super::collect::Collector;
+use super::end::{self, ZeroBlocks};
 use super::revocation::UnprovenCommit;
 use crate::StorageError;
 use crate::config::StorageConfig;
@@ -24,6 +25,7 @@ use crate::journal::format::{
     BLOCK, COMMIT_HEAD_LEN, CommitHead, EntryHead, FileHead, FileHeadFault, VERSION, WRITTEN_VERSION_MIN, check,
 };
 use crate::journal::remnants::Remnants;
+use crate::journal::rewrite::BlocksToRewrite;
 use crate::spill::spill_number;
 
 /// Number of bytes read at a time.
@@ -41,6 +43,8 @@ pub(crate) struct Scanned {
     pub(crate) in_doubt: Option<UnprovenCommit>,
     /// The commits that lack one of their blocks, or the header of their file.
     pub(crate) incomplete: Vec<UnprovenCommit>,
+    /// The blocks that could not be stored again for lack of disk space.
+    pub(crate) to_rewrite: Vec<BlocksToRewrite>,
     /// Whether old content of a file is left in the padding of a valid commit. A power cut can
     /// spare the sectors with the entries, and lose the zeros after them.
     pub(crate) has_soiled_padding: bool,
@@ -48,7 +52,7 @@ pub(crate) struct Scanned {
 
 /// Reads the journal in `dir` and passes every valid entry to `collector`. The commit with the
 /// number `torn` counts as unreadable. This can be repeated: it changes nothing, except that it
-/// flushes the recovered files and removes files whose creation was interrupted.
+/// [stores the end again](end) and removes files whose creation was interrupted.
 pub(crate) async fn scan(
     config: &StorageConfig,
     dir: &Path,
@@ -80,6 +84,7 @@ pub(crate) async fn scan(
     for file in &files.headless {
         chain.look_for_later(file, None, 0).await.map_err(StorageError::io("a read", &file.path))?;
     }
+    let lacks_files = chain.last.map_or(unneeded > 0, |(last, _)| last.oldest < oldest);
     let unneeded = files.headed.into_iter().map(|file| file.inner);
     let spares: Vec<_> = unneeded.chain(files.headless).chain(files.blank).collect();
     for file in spares.iter().filter(|file| !files.foreign.contains(&file.number)) {
@@ -89,8 +94,16 @@ pub(crate) async fn scan(
         let what = format!("commit {} had been flushed and cannot be read", chain.expected);
         return Err(StorageError::corrupt(dir, what));
     }
+    if lacks_files {
+        // The commit that named the oldest file could not be read a second time.
+        return Err(end::changed(dir));
+    }
     for file in kept.iter().map(|file| &file.inner).chain(&spares) {
         trust(file).await?;
+    }
+    let to_rewrite = end::rewrite_live(&kept, chain.last, &chain.zeros, salt).await?;
+    for file in &spares {
+        end::rewrite_spare(file, &chain.zeros).await?;
     }
     if files.next_file > 1 {
         // A killed process may have left file names, also those of spare files, that are not
@@ -102,7 +115,7 @@ pub(crate) async fn scan(
     let in_doubt = chain.in_doubt(&kept).filter(|_| !rt::planted!("trust a provisional commit without a check"));
     let Chain { incomplete, has_soiled_padding, .. } = chain;
     let files = JournalFiles::new(kept, spares, files.next_file);
-    Ok(Scanned { files, last, clean, in_doubt, incomplete, has_soiled_padding })
+    Ok(Scanned { files, last, clean, in_doubt, incomplete, to_rewrite, has_soiled_padding })
 }
 
 /// Flushes a recovered file: its content may be only in a cache, which a power failure would lose
@@ -213,11 +226,21 @@ struct Chain {
     incomplete: Vec<UnprovenCommit>,
     /// See [`Scanned::has_soiled_padding`].
     has_soiled_padding: bool,
+    zeros: ZeroBlocks,
 }
 
 impl Chain {
     fn new(salt: u64, expected: u64, torn: Option<u64>) -> Self {
-        Chain { salt, expected, flushed: 0, last: None, torn, incomplete: Vec::new(), has_soiled_padding: false }
+        Chain {
+            salt,
+            expected,
+            flushed: 0,
+            last: None,
+            torn,
+            incomplete: Vec::new(),
+            has_soiled_padding: false,
+            zeros: ZeroBlocks::default(),
+        }
     }
 
     /// Returns the last commit in `files` if only its referenced batches can tell whether it is
@@ -269,6 +292,7 @@ impl Chain {
             at += head.size();
             rt::yield_if_needed().await;
         }
+        self.zeros.note(&file.inner, at, window.get(at, BLOCK).await?);
         Ok(at)
     }
 
@@ -276,6 +300,7 @@ impl Chain {
     /// lost. A later commit in the file shows that this loss is damage.
     async fn find_torn_first_commit(&mut self, file: &JournalFile) -> io::Result<()> {
         let block = read(&file.file, BLOCK as u64, BLOCK).await?;
+        self.zeros.note(file, BLOCK as u64, &block);
         if CommitHead::peek(&block).is_some_and(|head| head.number == self.expected) {
             self.incomplete.push(UnprovenCommit::new(self.expected, file, BLOCK as u64));
             self.look_for_later(file, None, 0).await?;

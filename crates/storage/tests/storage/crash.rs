@@ -606,6 +606,7 @@ fn live(seed: u64, liar: Liar, mix: Mix) {
         let (model, seed) = (world.clone(), dice.below(u64::MAX));
         let outcome = sim.run(move || async move {
             let (world, mut dice) = (model, Dice::new(seed));
+            let _eviction = (liar == Liar::Failing).then(|| evict_after(Duration::from_micros(dice.below(5000))));
             let Some((_dir, storage, logs)) = open(liar, mix, level).await else { return };
             for log in &logs {
                 log.set_config(Policy::config(log.id().replica.0, dice.below(2) == 0));
@@ -630,7 +631,7 @@ fn live(seed: u64, liar: Liar, mix: Mix) {
         if outcome == Outcome::Finished(()) && mix == Mix::Early && liar != Liar::Failing && dice.below(2) == 0 {
             check_start(&mut sim, &world, liar, mix);
         }
-        if outcome == Outcome::Finished(()) && (liar == Liar::Failing || dice.below(2) == 0) {
+        if outcome == Outcome::Finished(()) && dice.below(2) == 0 {
             sim.crash();
         }
         let failed = outcome == Outcome::Fatal(Fatal::DiskFailed);
@@ -638,6 +639,14 @@ fn live(seed: u64, liar: Liar, mix: Mix) {
         next_replica += 1000;
     }
     check_at_last(sim, world, liar, mix);
+}
+
+/// Evicts the page cache after `delay`, which often ends during the start.
+pub(crate) fn evict_after(delay: Duration) -> ailurus_rt::Task<()> {
+    ailurus_rt::spawn(ailurus_rt::TaskClass::Admin, async move {
+        ailurus_rt::sleep(delay).await;
+        ailurus_rt::sim::with_disk(|disk| disk.evict());
+    })
 }
 
 /// Runs a process that checks the recovered logs, relies on them, and ends without a flush.

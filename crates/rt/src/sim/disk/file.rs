@@ -152,6 +152,10 @@ impl FileState {
     /// the disk as a whole.
     pub(super) fn write_page(&mut self, page: u64, within: usize, bytes: &[u8], seq: u64) {
         let bounded = self.flushing == 0;
+        // A flush that stores this page also stores the size, as on ext4 and XFS.
+        if self.size.unflushed.last().is_some_and(|size| size.abandoned) {
+            self.size.push(seq, self.size(), bounded);
+        }
         let page = self.pages.entry(page).or_default();
         let mut block = page.history.live().clone().unwrap_or_else(|| Box::new([0; PAGE_BYTES]));
         block[within..within + bytes.len()].copy_from_slice(bytes);
@@ -204,6 +208,15 @@ impl FileState {
     pub(super) fn abandon(&mut self, pages: Range<u64>, upto: u64) {
         self.size.abandon(upto);
         self.pages.range_mut(pages).for_each(|(_, page)| page.history.abandon(upto));
+    }
+
+    /// Drops the pages whose last flush has failed. Reads then return their durable content.
+    pub(super) fn evict(&mut self) {
+        for versions in self.pages.values_mut().map(|page| &mut page.history.unflushed) {
+            if versions.last().is_some_and(|version| version.abandoned) {
+                versions.clear();
+            }
+        }
     }
 
     /// Simulates a power failure. The result is chosen separately for each unflushed page, and

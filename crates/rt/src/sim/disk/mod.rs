@@ -9,7 +9,7 @@
 //! machine.
 //!
 //! Invariants:
-//! - Reads return all writes, flushed or not, as on a running machine.
+//! - Reads return all writes, flushed or not, as on a running machine, until [`SimDisk::evict`].
 //! - Data that a successful flush covered survives any number of crashes. A flush covers the writes
 //!   that were submitted before it *began* ([`SimDisk::flush_begin`]), not those that were
 //!   submitted while it was in progress.
@@ -296,6 +296,15 @@ impl SimDisk {
         self.handles.clear();
         self.boot += 1;
         self.used_pages = self.nodes.values().map(Inode::pages_counted).sum();
+    }
+
+    /// Evicts the clean pages from the cache, which loses the writes whose flush has failed.
+    pub fn evict(&mut self) {
+        for node in self.nodes.values_mut() {
+            if let Inode::File { state, .. } = node {
+                state.evict();
+            }
+        }
     }
 
     /// Ends all uses of the disk by a process that was killed. All data remains, flushed or not. A

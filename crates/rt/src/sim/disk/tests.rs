@@ -687,3 +687,21 @@ proptest! {
         check_names(seed, steps);
     }
 }
+
+#[test]
+fn a_page_that_is_written_again_after_a_failed_flush_can_be_read_after_a_crash() {
+    for seed in 0..20 {
+        let mut disk = SimDisk::new(seed, DiskFaults::default());
+        let file = disk.open("/file", OpenMode { create: true, ..OpenMode::default() }).unwrap();
+        disk.sync_dir("/").unwrap();
+        disk.fail_nth(DiskOp::Flush, 0);
+        for is_flushed in [false, true] {
+            disk.write_at(file, 0, b"data").unwrap();
+            assert_eq!(disk.sync_data(file).is_ok(), is_flushed);
+        }
+        disk.crash();
+        let (file, mut read) = (disk.open("/file", OpenMode::default()).unwrap(), [0; 4]);
+        disk.read_at(file, 0, &mut read).unwrap();
+        assert_eq!(&read, b"data", "seed {seed}");
+    }
+}

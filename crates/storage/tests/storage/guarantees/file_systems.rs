@@ -176,6 +176,7 @@ fn a_flush_without_space_ends_with_a_full_disk() {
             rt::sleep(Duration::from_secs(1)).await;
         });
         assert_eq!(outcome, Outcome::Fatal(rt::Fatal::DiskFull));
+        sim.crash();
         sim.run(|| check_twenty_logs(1)).finished();
     }
 }

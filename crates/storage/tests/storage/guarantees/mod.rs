@@ -24,6 +24,7 @@ mod caching;
 mod cleaning;
 mod early;
 mod erasure;
+mod failed_flush;
 mod file_systems;
 mod files;
 mod holding;
@@ -380,23 +381,22 @@ fn a_journal_that_cannot_be_written_ends_the_process() {
     for op in [DiskOp::Write, DiskOp::Flush] {
         let mut sim = sim(6, DiskFaults::default());
         some_commits(&mut sim, true);
-        sim.disk().set_faults(DiskFaults {
+        let faults = DiskFaults {
             write_error_ppm: if op == DiskOp::Write { 1_000_000 } else { 0 },
             flush_error_ppm: if op == DiskOp::Flush { 1_000_000 } else { 0 },
             ..DiskFaults::default()
-        });
+        };
         let outcome = sim.run(|| async {
-            let (storage, logs) = Storage::open(tiny(), ShardId(0)).await.map_err(|error| error.to_string())?;
+            let (storage, logs) = Storage::open(tiny(), ShardId(0)).await.expect("it opens");
+            rt::sim::with_disk(|disk| disk.set_faults(faults));
             let last = append(&logs[0], 100);
             commit(&logs[0], last).await;
             storage.shutdown().await;
-            Ok::<(), String>(())
         });
-        match op {
-            // Recovered data is flushed again, so opening the storage already fails.
-            DiskOp::Flush => assert!(matches!(outcome, Outcome::Finished(Err(_))), "{outcome:?}"),
-            _ => assert_eq!(outcome, Outcome::Fatal(rt::Fatal::DiskFailed)),
-        }
+        assert_eq!(outcome, Outcome::Fatal(rt::Fatal::DiskFailed));
+        // A start writes and flushes the last commit again.
+        let opened = sim.run(|| async { Storage::open(tiny(), ShardId(0)).await.map(drop) }).finished();
+        assert!(matches!(opened, Err(StorageError::Io { .. })), "{opened:?}");
     }
 }
 

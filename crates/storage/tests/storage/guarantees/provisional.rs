@@ -233,8 +233,8 @@ fn a_commit_that_is_written_again_must_be_revoked() {
     assert!((0..10).any(|seed| run(seed, Some("write a commit again without revoking it")).is_err()));
 }
 
-/// Like [`keeps_what_a_start_has_found`], and the flush of the segment fails before the kill.
-fn keeps_batches_whose_flush_has_failed(seed: u64, bug: Option<&'static str>) -> bool {
+/// Returns a machine whose process was killed right after the flush of a segment had failed.
+fn after_failed_segment_flush(seed: u64, bug: Option<&'static str>) -> Sim {
     let mut sim = sim(seed, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
     bug.inspect(|bug| sim.plant(bug));
     sim.run(|| async {
@@ -249,6 +249,12 @@ fn keeps_batches_whose_flush_has_failed(seed: u64, bug: Option<&'static str>) ->
             rt::sleep(Duration::from_micros(100)).await;
         }
     });
+    sim
+}
+
+/// Like [`keeps_what_a_start_has_found`], and the flush of the segment fails before the kill.
+fn keeps_batches_whose_flush_has_failed(seed: u64, bug: Option<&'static str>) -> bool {
+    let mut sim = after_failed_segment_flush(seed, bug);
     let found = start(&mut sim, 1).expect("it opens");
     sim.crash();
     start(&mut sim, 1).is_ok_and(|again| again == found)
@@ -261,4 +267,9 @@ fn a_start_stores_the_batches_whose_flush_has_failed() {
     }
     let bug = "repeat a failed flush at a start";
     assert!(!(0..200).all(|seed| keeps_batches_whose_flush_has_failed(seed, Some(bug))), "no seed has noticed: {bug}");
+}
+
+#[test]
+fn a_start_does_not_rely_on_batches_that_are_evicted_meanwhile() {
+    super::failed_flush::check_evictions(config, |seed| after_failed_segment_flush(seed, None));
 }

@@ -8,15 +8,15 @@ use ailurus_rt::sim::disk::{OpenMode, SimDisk};
 
 use super::*;
 
-const BLOCK: usize = 4096;
+pub(super) const BLOCK: usize = 4096;
 /// A batch of this size needs several blocks of a journal file.
-const LEN: usize = 5000;
+pub(super) const LEN: usize = 5000;
 
 /// The file of a block, and its position there.
 type Place = (PathBuf, u64);
 
 /// Returns a configuration in which all batches are in the journal, and stay there.
-fn config() -> StorageConfig {
+pub(super) fn config() -> StorageConfig {
     StorageConfig { journal_first_file_bytes: 24 << 10, journal_file_bytes: 64 << 10, ..StorageConfig::new("/data") }
 }
 
@@ -36,7 +36,7 @@ fn journal_blocks(disk: &mut SimDisk) -> BTreeMap<Place, Vec<u8>> {
 }
 
 /// Cuts the power, and stores `block` at this place.
-fn crash_with(sim: &mut Sim, (path, at): &Place, block: &[u8]) {
+pub(super) fn crash_with(sim: &mut Sim, (path, at): &Place, block: &[u8]) {
     sim.crash();
     let mut disk = sim.disk();
     let file = disk.open(path, OpenMode::default()).expect("it exists");
@@ -45,7 +45,7 @@ fn crash_with(sim: &mut Sim, (path, at): &Place, block: &[u8]) {
 }
 
 /// Returns a machine with a log of `count` batches, each in its own commit.
-fn with_batches(seed: u64, count: usize) -> Sim {
+pub(super) fn with_batches(seed: u64, count: usize) -> Sim {
     let disk = DiskFaults { latency: Duration::from_millis(1), sector_bytes: 4096, ..DiskFaults::default() };
     let mut sim = sim(seed, disk);
     sim.run(move || async move {
@@ -63,7 +63,7 @@ fn with_batches(seed: u64, count: usize) -> Sim {
 
 /// Starts, and returns the sizes of the records that the start has found. Unless `kill_after` is
 /// zero, the process appends a batch of `len` bytes, and is killed that much later.
-fn start_and_append(sim: &mut Sim, len: usize, kill_after: Duration) -> Vec<usize> {
+pub(super) fn start_and_append(sim: &mut Sim, len: usize, kill_after: Duration) -> Vec<usize> {
     sim.run(move || async move {
         let (_dir, storage, logs) = open_with(config()).await.expect("it opens");
         let (log, mut found) = (&logs[0], Vec::new());
@@ -80,13 +80,13 @@ fn start_and_append(sim: &mut Sim, len: usize, kill_after: Duration) -> Vec<usiz
     .finished()
 }
 
-fn count_at_start(sim: &mut Sim) -> usize {
+pub(super) fn count_at_start(sim: &mut Sim) -> usize {
     start_and_append(sim, 0, Duration::ZERO).len()
 }
 
 /// Commits one more batch, and returns the blocks that this has changed, except for the one with
 /// the header of the commit.
-fn commit_batch(sim: &mut Sim) -> Vec<(Place, Vec<u8>)> {
+pub(super) fn commit_batch(sim: &mut Sim) -> Vec<(Place, Vec<u8>)> {
     let before = journal_blocks(&mut sim.disk());
     start_and_append(sim, LEN, Duration::from_secs(1));
     let is_new = |place: &Place, block: &[u8]| before.get(place).map_or(&[0; BLOCK][..], |old| old) != block;

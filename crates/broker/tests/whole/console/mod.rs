@@ -227,7 +227,8 @@ fn one_hour_of_samples_is_kept_in_order_although_the_clock_is_set_back() {
 #[test]
 fn a_backward_search_on_a_slow_disk_reads_few_records_twice() {
     const RECORDS: u64 = 400;
-    for seed in seeds(1) {
+    // With the added seed, a little more than one fetch fits into the time of a request.
+    for seed in seeds(1).chain([47]) {
         let mut consoles = Consoles::start(seed, 1);
         consoles.with_client(async |client| {
             visits::create_topics(client.clone(), [1; 3]).await;

@@ -249,9 +249,10 @@ impl PartitionScan {
 
 /// Returns the size of the next window after a fetch of `fetched_bytes`. A window that a request
 /// does not complete is read again, so it is small if only few fetches fit into a request's time.
+/// A part of a fetch takes as long as a whole one.
 pub(super) fn window_bytes(share_bytes: usize, fetched_bytes: usize, fetches_in_time: f64) -> f64 {
     match fetches_in_time < WINDOW_FETCHES_MAX {
-        true => fetched_bytes.min(share_bytes) as f64 * fetches_in_time.max(1.0),
+        true => fetched_bytes.min(share_bytes) as f64 * fetches_in_time.floor().max(1.0),
         false => share_bytes as f64 * WINDOW_FETCHES_MAX,
     }
 }

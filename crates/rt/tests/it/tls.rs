@@ -189,27 +189,41 @@ fn a_reset_sends_no_close_notify() {
     everywhere(|| assert_is_reset(async || encrypted_pair(&TLS13).await));
 }
 
+/// Checks that a server delivers nothing of a record after `change`.
+fn assert_is_not_delivered(seed: u64, change: impl FnOnce(&mut Vec<u8>) + 'static) {
+    let case = move || async move {
+        let (mut client, server) = Manual::pair().await;
+        client.tls.writer().write_all(b"secret").expect("memory");
+        let mut record = client.records();
+        change(&mut record);
+        client.tx.write(vec![record.into()]).await.expect("it is open");
+        client.tx.finish();
+        let (mut rx, _tx) = server.split();
+        rx.read(5).await.expect("the first record is intact");
+        let second = rx.read(6).await.map_err(|error| error.kind());
+        assert!(matches!(second, Ok(None) | Err(ErrorKind::InvalidData)), "{second:?}");
+    };
+    Sim::new(seed, SimConfig::default()).run(case).finished();
+}
+
 #[test]
 fn a_changed_or_truncated_record_is_never_delivered() {
     for seed in seeds(60) {
-        let case = move || async move {
-            let (mut client, server) = Manual::pair().await;
-            client.tls.writer().write_all(b"secret").expect("memory");
-            let mut record = client.records();
+        assert_is_not_delivered(seed, move |record| {
             let at = 1 + rt::random_below(record.len() as u64 - 1) as usize;
             match seed % 2 {
                 // TLS 1.3 says that the version in the header must be ignored.
                 0 => record[if at < 3 { 0 } else { at }] ^= 1 << rt::random_below(8),
                 _ => record.truncate(at),
             }
-            client.tx.write(vec![record.into()]).await.expect("it is open");
-            client.tx.finish();
-            let (mut rx, _tx) = server.split();
-            rx.read(5).await.expect("the first record is intact");
-            let second = rx.read(6).await.map_err(|error| error.kind());
-            assert!(matches!(second, Ok(None) | Err(ErrorKind::InvalidData)), "{second:?}");
-        };
-        Sim::new(seed, SimConfig::default()).run(case).finished();
+        });
+    }
+}
+
+#[test]
+fn a_record_with_another_type_in_its_header_is_never_delivered() {
+    for other in [20, 21, 22, 24] {
+        assert_is_not_delivered(1, move |record| record[0] = other);
     }
 }
 

@@ -12,7 +12,7 @@ use rustls::client::UnbufferedClientConnection;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, EncodeError, EncodeTlsData, UnbufferedStatus};
-use rustls::{ClientConfig, CommonState, Error, ProtocolVersion, ServerConfig};
+use rustls::{ClientConfig, CommonState, ContentType, Error, InvalidMessage, ProtocolVersion, ServerConfig};
 use std::sync::Arc;
 
 /// The most bytes that the other end may send for a handshake, or for a later message of the
@@ -157,6 +157,7 @@ impl TlsSession {
     }
 
     fn open_next(&mut self, deliver: &mut dyn FnMut(&[u8])) -> Result<TlsProgress, TlsError> {
+        self.check_outer_type().map_err(Error::from)?;
         let Some(record) = self.inbound.take_record().map_err(Error::from)? else { return Ok(TlsProgress::Incomplete) };
         if self.fragments.is_empty() {
             let used = run(&mut self.side, record, &mut self.output, deliver)?;
@@ -172,6 +173,18 @@ impl TlsSession {
             }
         }
         Ok(TlsProgress::Record(record.len()))
+    }
+
+    /// Checks the type in the header of the next record. After a handshake of TLS 1.3, it is always
+    /// application data (RFC 8446, section 5.2). rustls neither checks nor authenticates this byte.
+    fn check_outer_type(&self) -> Result<(), InvalidMessage> {
+        let is_other =
+            self.inbound.unread().first().is_some_and(|first| *first != u8::from(ContentType::ApplicationData));
+        let state = self.state();
+        if is_other && !state.is_handshaking() && state.protocol_version() == Some(ProtocolVersion::TLSv1_3) {
+            return Err(InvalidMessage::InvalidContentType);
+        }
+        Ok(())
     }
 
     fn fail(&mut self) {

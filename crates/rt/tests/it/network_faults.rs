@@ -264,7 +264,11 @@ fn bytes_are_delayed_or_lost_with_their_connection_but_never_changed() {
         let mut net = Net::new(seed, faults);
         let run = net.world.start(net.client, || async {
             let mut transferred = 0;
-            for _ in 0..20 {
+            for attempt in 0..200 {
+                // A reset drops the bytes in flight. With a large buffer, those are often all.
+                if attempt >= 20 && transferred > 0 {
+                    break;
+                }
                 let Ok(conn) = connect().await else { continue };
                 let (mut rx, mut tx) = conn.split();
                 let sent: Vec<u8> = (0..2000).map(|_| rt::random_u64() as u8).collect();

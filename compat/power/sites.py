@@ -47,7 +47,7 @@ COUNTERS = ("journal_recycled", "journal_referenced_bytes", "kept_bytes", "drain
 SUFFIXES = (".journal", ".log")
 START_ATTEMPTS_MAX = 10
 #: Exit codes. A start is refused access if ext4 has become read-only after an error of its device.
-DISK_FAILED, ACCESS_REFUSED = 65, 71
+DISK_FAILED, DISK_FULL, ACCESS_REFUSED = 65, 70, 71
 COMPLAINT = re.compile(" ERROR | WARN .*(damage|lost|offline)")
 
 
@@ -115,6 +115,21 @@ class Site:
         require(set(codes) <= {-signal.SIGKILL, DISK_FAILED, ACCESS_REFUSED}, f"after the cut, the brokers ended with {codes}")
         self._log_bytes = {broker: broker.log.stat().st_size for broker in self.brokers}
         self.rack.remount()
+
+    @contextlib.contextmanager
+    def paused(self) -> Iterator[None]:
+        for child in self._children():
+            child.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, child.pid, os.WSTOPPED)
+        yield
+        for child in self._children():
+            child.send_signal(signal.SIGCONT)
+
+    def wait_for_failure(self) -> None:
+        """Waits until the brokers have ended because of their disks."""
+        codes = [child.wait(brokers.READY_SECONDS) for child in self._children()]
+        require(set(codes) <= {DISK_FAILED, DISK_FULL}, f"the brokers ended with {codes}")
+        self._log_bytes = {broker: broker.log.stat().st_size for broker in self.brokers}
 
     def check_undamaged(self) -> None:
         """Fails if a broker has complained since the last cut. A cluster repairs a damaged broker

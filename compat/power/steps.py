@@ -13,7 +13,7 @@ from driver import checks, observe, tiering, tools, wire
 from driver.options import Options
 from tiered import ledger
 
-from . import clients, controls, sites
+from . import clients, controls, flushes, sites
 from .sites import Setup, Site
 from .volumes import Cut
 
@@ -23,13 +23,15 @@ ROUNDS = [(cut, seconds) for seconds in (0, 0.5) for cut in Cut]
 STEPS_MIN, DELAY_SECONDS_MAX = 5, 2
 #: Producers of the tiered topic, with short and with long transactions. See `ledger.WRITERS`.
 WRITERS = {"none": 1, "lz4": 3}
+#: The steps that are not setups.
+OTHER_STEPS = {"controls": controls.run, "flushes": flushes.run}
 
 
 def main(options: Options) -> None:
     tools.output("ip", "link", "set", "lo", "up")
     (name,) = options.only
     random.seed(f"{options.seed} {name}")
-    checks.run_step(name, lambda: controls.run(options) if name == "controls" else run(options, sites.SETUPS[name]))
+    checks.run_step(name, lambda: OTHER_STEPS[name](options) if name in OTHER_STEPS else run(options, sites.SETUPS[name]))
 
 
 def run(options: Options, setup: Setup) -> str:

@@ -10,6 +10,7 @@ cache of the carrier is therefore the volatile cache of the volumes' devices.
 
 import contextlib
 import enum
+import errno
 import fcntl
 import os
 import pathlib
@@ -95,6 +96,21 @@ class Rack:
         else:
             self._carrier.shut_down()
 
+    @contextlib.contextmanager
+    def refusing(self, number: int, ranges: list[range]) -> Iterator[None]:
+        """Makes `ranges` of one volume's device read as zeros, and refuse writes in the `with` block.
+
+        They become the only holes in the images, and the carrier has no space to fill them.
+        """
+        for volume in self.volumes:
+            tools.output("fallocate", "--length", VOLUME_BYTES, volume.image)
+        for hole in ranges:
+            tools.output("fallocate", "--punch-hole", "--offset", hole.start, "--length", len(hole), self.volumes[number].image)
+        filler = self._carrier.folder / "filler"
+        _take_all_space(filler)
+        yield
+        os.truncate(filler, 0)
+
     def unmount(self) -> None:
         for volume in [*self.volumes, self._carrier]:
             volume.unmount()
@@ -104,6 +120,19 @@ class Rack:
         self.unmount()
         for volume in [self._carrier, *self.volumes]:
             volume.mount()
+
+
+def _take_all_space(path: pathlib.Path) -> None:
+    with path.open("wb") as file:
+        size_bytes, step_bytes = 0, VOLUME_BYTES
+        while step_bytes > 0:
+            try:
+                os.posix_fallocate(file.fileno(), size_bytes, step_bytes)
+                size_bytes += step_bytes
+            except OSError as error:
+                if error.errno != errno.ENOSPC:
+                    raise
+                step_bytes //= 2
 
 
 @contextlib.contextmanager

@@ -9,18 +9,16 @@
 //! - After a failed write or flush nothing is written until the log is opened again.
 //! - The flushes of one log's segments do not overlap. The kernel reports a lost write once for
 //!   each open file, so one of two flushes would report success for lost bytes. For the same
-//!   reason, a flush continues if its caller is cancelled, and the next one reports its error.
+//!   reason, a flush continues if its caller is cancelled, and its error takes the log offline.
 
 use std::cell::{Cell, Ref, RefCell, RefMut};
 use std::path::{Path, PathBuf};
-use std::pin::Pin;
 use std::rc::Rc;
-use std::task::Poll;
 use std::time::Duration;
 
-use ailurus_base::sync::{Semaphore, Units};
+use ailurus_base::sync::{Semaphore, Units, oneshot};
 use ailurus_model::{Offset, ReplicaId};
-use ailurus_rt::{File, Gate, IoClass, Pass, Task, TaskClass};
+use ailurus_rt::{File, Gate, IoClass, Pass, TaskClass};
 
 use super::dir::{SegmentDir, create_log_dir};
 use super::format::index::{INDEX_ROWS_MAX, SparseIndex};
@@ -37,13 +35,11 @@ pub(crate) struct SegmentFiles {
     shard: Rc<SegmentShard>,
     dir: SegmentDir,
     replica: ReplicaId,
-    list: RefCell<SegmentList>,
+    list: Rc<RefCell<SegmentList>>,
     /// Held by the task that changes files.
     writer: Rc<Semaphore>,
     /// Held by the task that flushes a segment.
     flusher: Rc<Semaphore>,
-    /// The flush whose result has not been reported yet.
-    flush: RefCell<Option<Task<Result<(), SegmentError>>>>,
     /// Counts the background tasks that work on these files.
     gate: Gate,
     /// Whether the growing segment may get a [large reservation](super::write::reserve).
@@ -52,7 +48,7 @@ pub(crate) struct SegmentFiles {
 
 impl SegmentFiles {
     pub(super) fn new(shard: Rc<SegmentShard>, dir: PathBuf, replica: ReplicaId, list: SegmentList) -> Self {
-        let (dir, list) = (SegmentDir::new(dir), RefCell::new(list));
+        let (dir, list) = (SegmentDir::new(dir), Rc::new(RefCell::new(list)));
         SegmentFiles {
             shard,
             dir,
@@ -60,7 +56,6 @@ impl SegmentFiles {
             list,
             writer: Semaphore::new(1),
             flusher: Semaphore::new(1),
-            flush: RefCell::new(None),
             gate: Gate::new(),
             is_busy: Cell::new(false),
         }
@@ -167,25 +162,15 @@ impl SegmentFiles {
 
     /// Flushes `file`, which is the segment at `path`. An error takes the log offline.
     pub(super) async fn flush_segment(&self, file: &File, path: &Path, class: IoClass) -> Result<(), SegmentError> {
-        let _turn = self.flusher.acquire(1).await;
-        self.finish_flush().await?;
+        let turn = self.flusher.acquire(1).await;
         self.check_online()?;
-        let (file, path) = (file.clone(), path.to_owned());
-        let flush = async move { file.sync_data(class).await.map_err(SegmentError::io("flush", &path)) };
-        self.flush.replace(Some(ailurus_rt::spawn_now(TaskClass::Raft, flush)));
-        self.finish_flush().await
-    }
-
-    /// Returns the result of the last flush, unless it was reported already. If the caller is
-    /// cancelled, the next call returns the result.
-    async fn finish_flush(&self) -> Result<(), SegmentError> {
-        let result = std::future::poll_fn(|context| match &mut *self.flush.borrow_mut() {
-            Some(flush) => Pin::new(flush).poll(context),
-            None => Poll::Ready(Ok(())),
-        })
-        .await;
-        self.flush.take();
-        self.fail_on_any(result)
+        let (file, list, (sender, result)) = (file.clone(), self.list.clone(), oneshot::channel());
+        let flush = async move {
+            _ = sender.send(file.sync_data(class).await.inspect_err(|_| list.borrow_mut().fail()));
+            drop(turn);
+        };
+        ailurus_rt::spawn_now(TaskClass::Raft, flush).detach();
+        result.await.expect("a detached task ends only with its shard").map_err(SegmentError::io("flush", path))
     }
 
     /// Opens the segment `id`, which begins at `base`, for a reader. If the segment is removed or

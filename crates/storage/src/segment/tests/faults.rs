@@ -236,12 +236,17 @@ fn a_flush_of_the_file_system_gives_no_checkpoint_after_a_failed_one_of_the_file
 
 #[test]
 fn the_error_of_a_cancelled_flush_takes_the_log_offline() {
-    let (mut sim, model) = machine(1, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
-    let main = async move || {
-        let set = before_a_failed_flush(&model).await;
-        assert!(rt::timeout(Duration::from_micros(100), set.flusher().flush()).await.is_err(), "it is cancelled");
-        assert!(set.flusher().flush().await.is_err());
-        assert!(set.files().check_online().is_err());
-    };
-    sim.run(main).finished();
+    for is_repeated in [true, false] {
+        let (mut sim, model) = machine(1, DiskFaults { latency: Duration::from_millis(1), ..DiskFaults::default() });
+        let main = async move || {
+            let set = before_a_failed_flush(&model).await;
+            assert!(rt::timeout(Duration::from_micros(100), set.flusher().flush()).await.is_err(), "it is cancelled");
+            match is_repeated {
+                true => assert!(set.flusher().flush().await.is_err()),
+                false => rt::sleep(Duration::from_millis(10)).await,
+            }
+            assert!(set.files().check_online().is_err());
+        };
+        sim.run(main).finished();
+    }
 }

@@ -37,18 +37,22 @@ def run(options: Options) -> str:
 
 def _fail_a_step(site: sites.Site, stream: Stream) -> None:
     """Lets the device refuse the commit of one step, which the next process then completes."""
+    site.check_undamaged()
+    folder = site.brokers[0].folder
     with multiprocessing.pool.ThreadPool(1) as pool:
         with contextlib.ExitStack() as failure:
             with site.paused():
-                failure.enter_context(site.rack.refusing(1, _unused_ranges(site.brokers[0].folder)))
+                unused = _unused_ranges(folder)
+                failure.enter_context(site.rack.refusing(1, unused))
             step = pool.apply_async(stream.step)
             site.wait_for_failure()
+        require(not set(unused) <= set(_unused_ranges(folder)), "the page cache has no refused commit")
         site.start()
         step.get()
 
 
 def _unused_ranges(folder: pathlib.Path) -> list[range]:
-    """Returns the bytes of the device on which the journal files have only zeros."""
+    """Returns the ranges of the device after the content of each journal file."""
     ranges = list(itertools.chain.from_iterable(map(_ranges_after_content, folder.rglob("*.journal"))))
     require(ranges, f"no journal file below {folder} has unused blocks")
     return ranges

@@ -118,6 +118,7 @@ class Site:
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
+        """Stops the brokers for the duration of the `with` block."""
         for child in self._children():
             child.send_signal(signal.SIGSTOP)
             os.waitid(os.P_PID, child.pid, os.WSTOPPED)

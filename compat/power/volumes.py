@@ -98,7 +98,7 @@ class Rack:
 
     @contextlib.contextmanager
     def refusing(self, number: int, ranges: list[range]) -> Iterator[None]:
-        """Makes `ranges` of one volume's device read as zeros, and refuse writes in the `with` block.
+        """Erases `ranges` of one volume's device, and refuses writes to them in the `with` block.
 
         They become the only holes in the images, and the carrier has no space to fill them.
         """
@@ -108,8 +108,10 @@ class Rack:
             tools.output("fallocate", "--punch-hole", "--offset", hole.start, "--length", len(hole), self.volumes[number].image)
         filler = self._carrier.folder / "filler"
         _take_all_space(filler)
-        yield
-        os.truncate(filler, 0)
+        try:
+            yield
+        finally:
+            os.truncate(filler, 0)
 
     def unmount(self) -> None:
         for volume in [*self.volumes, self._carrier]:

@@ -265,7 +265,7 @@ fn bytes_are_delayed_or_lost_with_their_connection_but_never_changed() {
         let run = net.world.start(net.client, || async {
             let mut transferred = 0;
             for attempt in 0..200 {
-                // A reset drops the bytes in flight. With a large buffer, those are often all.
+                // A reset drops the bytes in flight, which may be all bytes of a connection.
                 if attempt >= 20 && transferred > 0 {
                     break;
                 }

@@ -79,7 +79,7 @@ async fn read_again(
 }
 
 /// Returns the error for two reads of `path` that differ. The kernel has evicted pages whose flush
-/// had failed, so the next start finds a torn commit.
+/// had failed, and the next start reads the disk.
 pub(super) fn changed(path: &Path) -> StorageError {
     StorageError::io("a read", path)(io::Error::other("the content has changed during the start; start again"))
 }

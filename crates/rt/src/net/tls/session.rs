@@ -148,7 +148,7 @@ impl TlsSession {
     }
 
     /// Processes the next received record, and passes its plaintext to `deliver`. After an error,
-    /// [`TlsSession::take_records`] has the alert for the other end.
+    /// [`TlsSession::take_records`] has the alert for the other end, if rustls has made one.
     pub(super) fn open(&mut self, deliver: &mut dyn FnMut(&[u8])) -> Result<TlsProgress, TlsError> {
         if self.output.is_peer_closed {
             return Ok(TlsProgress::Closed);
@@ -176,7 +176,7 @@ impl TlsSession {
     }
 
     /// Checks the type in the header of the next record. After a handshake of TLS 1.3, it is always
-    /// application data (RFC 8446, section 5.2). rustls neither checks nor authenticates this byte.
+    /// application data (RFC 8446, section 5.2). rustls does not authenticate this byte.
     fn check_outer_type(&self) -> Result<(), InvalidMessage> {
         let is_other =
             self.inbound.unread().first().is_some_and(|first| *first != u8::from(ContentType::ApplicationData));

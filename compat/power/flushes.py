@@ -2,7 +2,9 @@
 
 import contextlib
 import itertools
+import mmap
 import multiprocessing.pool
+import os
 import pathlib
 import re
 from collections.abc import Iterator
@@ -42,13 +44,28 @@ def _fail_a_step(site: sites.Site, stream: Stream) -> None:
     with multiprocessing.pool.ThreadPool(1) as pool:
         with contextlib.ExitStack() as failure:
             with site.paused():
-                unused = _unused_ranges(folder)
-                failure.enter_context(site.rack.refusing(1, unused))
+                failure.enter_context(site.rack.refusing(1, _unused_ranges(folder)))
             step = pool.apply_async(stream.step)
             site.wait_for_failure()
-        require(not set(unused) <= set(_unused_ranges(folder)), "the page cache has no refused commit")
+            for file in folder.rglob("*.journal"):
+                _write_back(file)
+        require(not all(map(_is_stored, folder.rglob("*.journal"))), "the page cache has no commit that the device lacks")
         site.start()
         step.get()
+
+
+def _write_back(path: pathlib.Path) -> None:
+    """Tries to store the pages that the broker has left dirty, as the kernel would after some seconds."""
+    with path.open("rb") as file, contextlib.suppress(OSError):
+        os.fdatasync(file)
+
+
+def _is_stored(path: pathlib.Path) -> bool:
+    """Returns whether the device has the same content of the file as the page cache."""
+    cached = path.read_bytes()
+    with mmap.mmap(-1, len(cached)) as stored, open(os.open(path, os.O_RDONLY | os.O_DIRECT), "rb", buffering=0) as file:
+        file.readinto(stored)
+        return stored[:] == cached
 
 
 def _unused_ranges(folder: pathlib.Path) -> list[range]:

@@ -130,6 +130,8 @@ class Site:
         """Waits until the brokers have ended because of their disks."""
         codes = [child.wait(brokers.READY_SECONDS) for child in self._children()]
         require(set(codes) <= {DISK_FAILED, DISK_FULL}, f"the brokers ended with {codes}")
+        # With io_uring, a listener outlives its process, and would pass as that of the next one.
+        until("the listeners are closed", lambda: not self._is_serving(), brokers.READY_SECONDS, 0.02)
         self._log_bytes = {broker: broker.log.stat().st_size for broker in self.brokers}
 
     def check_undamaged(self) -> None:

@@ -38,7 +38,7 @@ def run(options: Options) -> str:
 
 
 def _fail_a_step(site: sites.Site, stream: Stream) -> None:
-    """Lets the device refuse the commit of one step, which the next process then completes."""
+    """Makes the device refuse the commit of one step, which the next process then completes."""
     site.check_undamaged()
     folder = site.brokers[0].folder
     with multiprocessing.pool.ThreadPool(1) as pool:

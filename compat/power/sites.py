@@ -122,9 +122,11 @@ class Site:
         for child in self._children():
             child.send_signal(signal.SIGSTOP)
             os.waitid(os.P_PID, child.pid, os.WSTOPPED)
-        yield
-        for child in self._children():
-            child.send_signal(signal.SIGCONT)
+        try:
+            yield
+        finally:
+            for child in self._children():
+                child.send_signal(signal.SIGCONT)
 
     def wait_for_failure(self) -> None:
         """Waits until the brokers have ended because of their disks."""

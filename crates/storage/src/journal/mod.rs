@@ -21,7 +21,7 @@
 //! replaces them by a [`mod@reference`], and [`commit`] writes and flushes it, if possible in one
 //! `synchronous` write; [`files`] has the files, and [`remnants`] their old content; `delay` slows
 //! producers, and [`pace`] background work; [`recent`] keeps the times of commits. After a restart,
-//! [`crate::recovery`] reads the journal.
+//! [`crate::recovery`] reads the journal, and [`rewrite`] stores its end again.
 
 pub(crate) mod commit;
 mod deferred;

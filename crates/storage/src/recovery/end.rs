@@ -1,8 +1,8 @@
 //! Makes the end of a recovered journal durable, even if its last flush has failed.
 //!
-//! A process exits when a flush of its journal fails. So only its last write can be missing on the
-//! disk: a commit, the header of a new file, or a revocation. [`crate::journal::rewrite`] explains
-//! why another flush is not enough.
+//! A process exits when a flush of its journal fails. So only the writes of that flush can be
+//! missing on the disk: a commit, the header of a new file, or a revocation.
+//! [`crate::journal::rewrite`] explains why another flush is not enough.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;

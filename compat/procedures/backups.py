@@ -29,6 +29,7 @@ def _put_back(site: Site, archives: dict[int, pathlib.Path]) -> None:
     for id, archive in archives.items():
         shutil.move(site.data(id), site.data(id).with_suffix(".old"))
         tools.output("tar", "--extract", "--file", archive, "--directory", site.data(id).parent)
+        tools.output("sync", "--file-system", site.data(id))
     site.start()
 
 
@@ -43,7 +44,7 @@ def backup_of_a_cluster(stage: Stage) -> None:
 
 
 def _continue_from_the_store(stage: Stage, size: int) -> None:
-    require_says(BACKUP, "tar --create", "tar --extract", "(tiered-storage.md#continue-from-a-store-that-is-ahead)")
+    require_says(BACKUP, "tar --create", "tar --extract", "sync --file-system", "(tiered-storage.md#continue-from-a-store-that-is-ahead)")
     site, ledger = stage.filled(size)
     archives = _back_up(site)
     site.fill(ledger)

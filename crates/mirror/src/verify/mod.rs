@@ -35,6 +35,8 @@ pub(crate) use sighting::SourceSighting;
 const READ_BYTES: usize = 512 << 10;
 /// Time for which the source waits for records.
 const READ_WAIT: Duration = Duration::from_millis(500);
+/// Time limit of a read from the source. It equals that of the slowest fetch of a copy.
+const READ_TIME_MAX: Duration = Duration::from_secs(160);
 /// A part ends after this time, or when its list of keys has this many bytes.
 const PART_MAX: (Duration, usize) = (Duration::from_secs(1), 512 << 10);
 /// The pause before records are requested again that either side is loading from an object store.
@@ -240,9 +242,13 @@ impl Sides<'_> {
         let isolation = if self.is_compacted { Isolation::ReadCommitted } else { Isolation::ReadUncommitted };
         let builder = FetchBuilder::new([FetchPosition::new(&self.topic, index, from.0)], READ_BYTES as i32);
         let request = builder.isolation(isolation).build(READ_WAIT, i32::MAX);
+        let unanswered = || {
+            refusal(FaultKind::Unreachable.because(format_args!("the source returns nothing from offset {from} on")))
+        };
         let mut empty_answers = 0;
         for _ in 0..EMPTY_ANSWERS_MAX {
-            let response = client.call_in(Target::Leader(&self.topic, index), source::FETCH_BY_NAME, &request).await;
+            let call = client.call_in(Target::Leader(&self.topic, index), source::FETCH_BY_NAME, &request);
+            let response = rt::timeout(READ_TIME_MAX, call).await.map_err(|_| unanswered())?;
             let response = response.map_err(|error| refusal(source::fault_of(&error)))?;
             let is_throttled = response.throttle_time_ms > 0;
             let Some(answer) = response.responses.into_iter().flat_map(|topic| topic.partitions).next() else {
@@ -265,7 +271,7 @@ impl Sides<'_> {
         if empty_answers == EMPTY_ANSWERS_MAX && self.is_compacted && !self.may_be_tiered {
             return Ok(Vec::new());
         }
-        Err(refusal(FaultKind::Unreachable.because(format_args!("the source returns nothing from offset {from} on"))))
+        Err(unanswered())
     }
 
     async fn read_mirror(&self, from: Offset) -> Result<Vec<SideBatch>, VerifyRefusal> {

@@ -230,6 +230,19 @@ fn verify_finds_a_changed_and_a_missing_batch_and_a_recopy_repairs_them() {
 }
 
 #[test]
+fn verify_gives_up_a_read_that_the_source_never_answers() {
+    with_scripted_source(1, async |old, new| {
+        old.swallows_fetches.set(true);
+        let client = new.client.clone();
+        let verified = rt::spawn(rt::TaskClass::Kafka, async move { client.verify_mirror("t", 0).await });
+        rt::sleep(Duration::from_secs(1)).await;
+        old.swallows_fetches.set(false);
+        assert_refused(verified.await, ErrorCode::NetworkException, "returns nothing from offset 0 on");
+        assert_eq!(new.differences("t", 0).await, [""; 0]);
+    });
+}
+
+#[test]
 fn a_batch_that_never_arrives_whole_stops_its_partition() {
     with_scripted_source(1, async |old, new| {
         old.push(0, batch_at(3, &["cut"]).slice(..HEADER_LEN + 2));

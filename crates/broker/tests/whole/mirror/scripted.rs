@@ -50,6 +50,8 @@ pub(super) struct ScriptedSource {
     pub(super) settings: Rc<Cell<Settings>>,
     /// Whether fetches are answered like those beyond a quota of Kafka.
     pub(super) is_throttled: Rc<Cell<bool>>,
+    /// While this is set, a fetch silences its connection for good, as if the machine had vanished.
+    pub(super) swallows_fetches: Rc<Cell<bool>>,
     /// Whether the metadata lacks the topic, like that of a broker which has just started.
     pub(super) hides_topic: Rc<Cell<bool>>,
     /// The number of last partitions that the metadata lacks.
@@ -92,6 +94,7 @@ impl ScriptedSource {
             is_throttled,
             hides_topic,
             hidden_partitions,
+            swallows_fetches: Rc::default(),
             metadata_count: Rc::default(),
             fetch_version: Rc::new(Cell::new(12)),
             brokers: Rc::new(Cell::new(1)),
@@ -179,6 +182,7 @@ impl ScriptedSource {
             ApiKey::ListOffsets => {
                 encode_response(id, version, &self.offsets(&ListOffsetsRequest::decode(&mut frame, version).unwrap()))
             }
+            ApiKey::Fetch if self.swallows_fetches.get() => std::future::pending().await,
             ApiKey::Fetch => {
                 encode_response(id, version, &self.fetch(&FetchRequest::decode(&mut frame, version).unwrap()).await)
             }

@@ -16,10 +16,10 @@ use ailurus_wire::fetch::FetchRequest;
 use ailurus_wire::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use ailurus_wire::unregister_broker::UnregisterBrokerRequest;
 
-use super::cluster::{FAILOVER, NEWS, create, described, latest, metadata, produce, quorum, try_create};
+use super::cluster::{FAILOVER, NEWS, create, described, latest, produce, quorum, try_create};
 use super::fetch::fetch;
 use super::produce::record;
-use super::trio::{call, on_three, try_call};
+use super::trio::{call, on_three};
 use super::{PORT, on_shards};
 
 const SLOW: &[(&str, &str)] = &[("follower.replication.throttled.rate", "1")];
@@ -196,7 +196,7 @@ fn a_decommission_says_what_blocks_it_and_ends_also_for_a_broker_that_is_cut_off
         set("replication.factor", "2").await.unwrap();
         until(async || client().describe_balance(None, false).await.unwrap().brokers.len() == 2).await;
         trio.heal();
-        until(async || try_call(3, 12, &metadata(&[])).await.is_err()).await;
+        trio.until_left(3).await;
     });
 }
 
@@ -259,7 +259,7 @@ fn a_cluster_shrinks_to_one_broker_and_default_topics_grow_with_it_again() {
     on_three(&[], async |trio| {
         for broker in [1, 2] {
             command("decommission", broker).await;
-            until(async || try_call(broker, 12, &metadata(&[])).await.is_err()).await;
+            trio.until_left(broker).await;
         }
         assert!(client().alter_balance(&request("decommission", 3)).await.is_err());
         let topic =

@@ -11,7 +11,7 @@ use ailurus_cluster::{INVITATION_TIME_MAX, Peering, Rescue, node};
 use ailurus_model::ShardId;
 use ailurus_partition::Partition;
 use ailurus_rt as rt;
-use ailurus_rt::sim::{MachineConfig, MachineId, World};
+use ailurus_rt::sim::{MachineConfig, MachineId, Outcome, World};
 use ailurus_wire::Request;
 
 use super::harness::{CLIENT, Harness, Remote, host};
@@ -103,6 +103,19 @@ impl Trio {
 
     pub(super) fn kill(&self, broker: i32) {
         self.on_machine(broker, World::kill);
+    }
+
+    /// Waits until the process of `broker` has ended because of its decommission. A request cannot
+    /// tell this: if the machine loses its power at the end, neither an answer nor an error arrives.
+    pub(super) async fn until_left(&self, broker: i32) {
+        loop {
+            let (sender, outcome) = oneshot::channel();
+            self.change(move |harness| _ = sender.send(harness.servers[&host(broker)].outcome()));
+            if let Some(outcome) = outcome.await.unwrap() {
+                return assert_eq!(outcome, Outcome::Fatal(rt::Fatal::Decommissioned));
+            }
+            rt::sleep(Duration::from_millis(100)).await;
+        }
     }
 
     /// Starts a broker again, with default settings and these seeds.

@@ -7,10 +7,12 @@ use super::*;
 /// Returns a running machine whose process has ended in the commit after `count` batches.
 fn after_failed_commit(seed: u64, count: usize) -> Sim {
     let has_kept_power = |mut sim: Sim| if sim.disk().unflushed_pages() > 0 { Some(sim) } else { None };
-    (0..64).find_map(|attempt| has_kept_power(fail_commit(seed * 64 + attempt, count))).expect("half of them do")
+    (0..64).find_map(|attempt| has_kept_power(fail_commit(seed * 64 + attempt, count)?)).expect("half of them do")
 }
 
-fn fail_commit(seed: u64, count: usize) -> Sim {
+/// Returns `None` if the flush of the next spare file has overtaken that of the commit, and has
+/// got the error.
+fn fail_commit(seed: u64, count: usize) -> Option<Sim> {
     let mut sim = with_batches(seed, count);
     let outcome = sim.run(|| async {
         let (_dir, storage, logs) = open_with(config()).await.expect("it opens");
@@ -19,8 +21,13 @@ fn fail_commit(seed: u64, count: usize) -> Sim {
         append(&logs[0], LEN);
         storage.flush_all().await;
     });
+    if outcome == Outcome::Finished(()) {
+        sim.crash();
+        assert_eq!((count, count_at_start(&mut sim)), (2, 3), "seed {seed}: only this commit takes the spare file");
+        return None;
+    }
     assert_eq!(outcome, Outcome::Fatal(rt::Fatal::DiskFailed));
-    sim
+    Some(sim)
 }
 
 /// Runs a start in which the flush with the number `nth` fails. Returns whether the start failed.

@@ -136,9 +136,13 @@ fn a_batch_that_was_surely_flushed_is_damaged_and_the_start_changes_nothing() {
 #[test]
 fn an_unreadable_sector_never_drops_a_commit() {
     let mut refused = 0;
-    for seed in 0..100 {
+    for seed in 0..1000 {
+        // A refusal is so rare that a hundred seeds may have none.
+        if seed >= 100 && refused > 0 {
+            break;
+        }
         let mut sim = with_last_commit(u64::from(seed), FormatLevel::THIRD, Duration::ZERO);
-        sim.disk().set_faults(DiskFaults { read_error_ppm: 100_000 + 2000 * seed, ..DiskFaults::default() });
+        sim.disk().set_faults(DiskFaults { read_error_ppm: 100_000 + 2000 * (seed % 100), ..DiskFaults::default() });
         // Each attempt meets other errors.
         for _ in 0..10 {
             refused += usize::from(is_refused(&mut sim));

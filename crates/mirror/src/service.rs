@@ -54,6 +54,8 @@ pub(crate) struct MirrorService {
     sources: RefCell<BTreeMap<MirrorId, (SourceAccess, SourceCluster)>>,
     accounts: RefCell<BTreeMap<MirrorId, BandwidthAccount>>,
     tasks: RefCell<Vec<rt::Task<()>>>,
+    /// Ends the verifications of clients, which may wait for the source or the limit for minutes.
+    pub(crate) closing: rt::StopRequest,
     gate: rt::Gate,
 }
 
@@ -76,6 +78,7 @@ impl MirrorService {
             sources,
             accounts,
             tasks,
+            closing: rt::StopRequest::new(),
             gate,
         }
     }
@@ -94,6 +97,7 @@ impl MirrorService {
 
     /// Ends all tasks, and waits for the calls that are being served.
     pub(crate) async fn close(&self) {
+        self.closing.request();
         for task in self.tasks.take() {
             task.cancel().await;
         }

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use ailurus_base::sync::race;
 use ailurus_model::Offset;
 use ailurus_rt::{self as rt, Lane, Sharded};
 use ailurus_security::acl::Operation;
@@ -71,7 +72,10 @@ pub(super) async fn verify_mirror(
     request.let_go_of_frame();
     let compare = async move |part: Rc<MirrorService>| {
         let _pass = part.gate().enter().map_err(|_| verify::not_leader())?;
-        let compared = async move { verify::answer(&part, partition, from, wants_keys, starts_check).await };
+        let compared = async move {
+            let answer = verify::answer(&part, partition, from, wants_keys, starts_check);
+            race(answer, part.closing.requested()).await.unwrap_or_else(|| Err(verify::not_leader()))
+        };
         rt::spawn(rt::TaskClass::Admin, compared).await
     };
     let compared = match request.cluster().shard_of(partition) {

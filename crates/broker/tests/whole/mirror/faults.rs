@@ -243,6 +243,17 @@ fn verify_gives_up_a_read_that_the_source_never_answers() {
 }
 
 #[test]
+fn a_stop_does_not_wait_for_a_verification() {
+    with_scripted_source(1, async |old, new| {
+        old.swallows_fetches.set(true);
+        let client = new.client.clone();
+        let _verifying = rt::spawn(rt::TaskClass::Kafka, async move { client.verify_mirror("t", 0).await });
+        rt::sleep(Duration::from_secs(1)).await;
+        rt::timeout(Duration::from_secs(20), new.stop(1)).await.expect("a supervisor would kill the broker");
+    });
+}
+
+#[test]
 fn a_batch_that_never_arrives_whole_stops_its_partition() {
     with_scripted_source(1, async |old, new| {
         old.push(0, batch_at(3, &["cut"]).slice(..HEADER_LEN + 2));

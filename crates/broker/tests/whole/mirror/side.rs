@@ -63,6 +63,10 @@ impl MirrorSide {
         self.stage.crash(self.name, id);
     }
 
+    pub(super) async fn stop(&self, id: i32) {
+        self.stage.stop(self.name, id).await;
+    }
+
     pub(super) async fn start_again(&self, ids: &[i32]) {
         self.stage.start(self.name, self.size, ids, self.settings).await;
         // This replaces the lost connection, because requests about mirrors are sent only once.

@@ -5,13 +5,15 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_broker::Broker;
 use ailurus_cluster::Peering;
 use ailurus_cluster::metadata::brokers::Address;
+use ailurus_model::FormatLevel;
 use ailurus_rt::sim::{MachineConfig, SimDisk, World};
 
 use super::{Settings, until};
 use crate::harness::{CLIENT, Harness, Remote};
-use crate::{Broker, issuer, trio};
+use crate::{issuer, options, trio};
 
 /// The settings of all brokers.
 const COMMON: Settings = &[
@@ -45,13 +47,29 @@ impl MirrorStage {
             let (host, started) = (format!("{cluster}{id}"), started.clone());
             self.change(move |harness| {
                 harness.start_server(&host, async move |control| {
-                    serve(cluster, size, id, settings).await;
+                    let broker = serve(cluster, size, id, settings).await;
                     started.update(|count| count + 1);
                     control.until_stop().await;
+                    broker.stop().await;
                 });
             });
         }
         until("the brokers start", async || started.get() == ids.len()).await;
+    }
+
+    /// Stops a broker in an orderly way, and waits for its end.
+    pub(super) async fn stop(&self, cluster: &'static str, id: i32) {
+        let has_ended = Rc::new(Cell::new(false));
+        let ask = async || {
+            let seen = has_ended.clone();
+            self.change(move |harness| {
+                let server = &harness.servers[&format!("{cluster}{id}")];
+                server.stop();
+                seen.set(!server.is_running());
+            });
+            has_ended.get()
+        };
+        until("the broker stops", ask).await;
     }
 
     /// Gives a machine without power an empty disk.
@@ -83,7 +101,7 @@ impl MirrorStage {
     }
 }
 
-async fn serve(cluster: &str, size: i32, id: i32, settings: Settings) {
+async fn serve(cluster: &str, size: i32, id: i32, settings: Settings) -> Broker {
     if settings.contains(&issuer::TRUSTED) {
         issuer::publish_keys().await;
     }
@@ -92,5 +110,6 @@ async fn serve(cluster: &str, size: i32, id: i32, settings: Settings) {
     let (advertised, seeds) = (address(id), (1..=size).map(address).collect());
     let (host, number, factor) = (advertised.host.clone(), id.to_string(), size.to_string());
     let settings = [&[("node.id", &*number), ("default.replication.factor", &*factor)], COMMON, settings].concat();
-    Broker::start_as(&host, &settings, (size > 1).then_some(Peering { advertised, seeds, ..template })).await;
+    let peering = (size > 1).then_some(Peering { advertised, seeds, ..template });
+    Broker::start(issuer::attach(options(&host, &settings, peering, FormatLevel::NEWEST))).await.unwrap()
 }

@@ -10,8 +10,8 @@ fn after_failed_commit(seed: u64, count: usize) -> Sim {
     (0..64).find_map(|attempt| has_kept_power(fail_commit(seed * 64 + attempt, count)?)).expect("half of them do")
 }
 
-/// Returns `None` if the flush of the next spare file has overtaken that of the commit, and has
-/// got the error.
+/// Lets the flush of the commit after `count` batches fail. Returns `None` if the flush of the next
+/// spare file has overtaken it, and has got the error.
 fn fail_commit(seed: u64, count: usize) -> Option<Sim> {
     let mut sim = with_batches(seed, count);
     let outcome = sim.run(|| async {

@@ -53,6 +53,13 @@ class Order(unittest.TestCase):
         order = workspace.in_order(list(seconds), seconds, ["raft lib: a::slowest fails"])
         self.assertEqual(order, ["a::slowest", "b::fast", "a::slow"])
 
+    def test_modules_choose_their_tests_and_must_exist(self) -> None:
+        listing = "a::one: test\nab::two: test\nc::a::three: test\n\n3 tests, 0 benchmarks\n"
+        self.assertEqual(len(workspace.listed_tests("raft lib", listing, [])), 3)
+        self.assertEqual(workspace.listed_tests("raft lib a", listing, ["a"]), ["a::one"])
+        with self.assertRaisesRegex(tools.Failed, "a module without tests"):
+            workspace.listed_tests("raft lib a b", listing, ["a", "b"])
+
 
 class Limits(unittest.TestCase):
     def test_a_loop_is_caught_but_a_wait_is_not(self) -> None:

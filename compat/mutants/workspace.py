@@ -71,17 +71,18 @@ def save(name: str, content: dict[str, typing.Any]) -> None:
 
 
 class Program:
-    """A test program, such as `raft attack`. Must be created while the copy has no mutant."""
+    """A test program, such as `raft attack`. Further words in its name choose modules of its tests.
+
+    Must be created while the copy has no mutant.
+    """
 
     def __init__(self, name: str) -> None:
-        self.crate, self.target = name.split()
+        self.crate, self.target, *modules = name.split()
         self.original = HOME / f"{self.crate}-{self.target}"
         shutil.copy(self._build(), self.original)
         self.passing: set[str] = set()
         self.seconds: dict[str, float] = load(self.original.name)
-        self.tests = re.findall(r"(?m)^(.+): test$", tools.output(self.original, "--list"))
-        if not self.tests:
-            raise tools.Failed(f"`{name}` has no tests")
+        self.tests = listed_tests(name, tools.output(self.original, "--list"), modules)
         for test in self.tests:
             if test not in self.seconds:
                 self._require_pass(test)
@@ -128,6 +129,15 @@ class Program:
             command.append("--package=ailurus-partition")
         code = processes.call(command, TREE, LOG, CARGO_INCREMENTAL="1", CARGO_TARGET_DIR=str(HOME / "build"))
         return built_program(self.crate, code, LOG.read_text())
+
+
+def listed_tests(program: str, listing: str, modules: list[str]) -> list[str]:
+    """Returns the tests of `modules`, or all tests if there are no modules."""
+    tests = re.findall(r"(?m)^(.+): test$", listing)
+    prefixes = tuple(f"{module}::" for module in modules) or ("",)
+    if not all(any(test.startswith(prefix) for test in tests) for prefix in prefixes):
+        raise tools.Failed(f"`{program}` has no tests, or names a module without tests")
+    return [test for test in tests if test.startswith(prefixes)]
 
 
 def in_order(tests: list[str], seconds: dict[str, float], causes: list[str]) -> list[str]:

@@ -54,7 +54,7 @@ pub(crate) struct MirrorService {
     sources: RefCell<BTreeMap<MirrorId, (SourceAccess, SourceCluster)>>,
     accounts: RefCell<BTreeMap<MirrorId, BandwidthAccount>>,
     tasks: RefCell<Vec<rt::Task<()>>>,
-    /// Ends the verifications of clients, which may wait for the source or the limit for minutes.
+    /// Ends the verifications of clients. They may wait minutes for the source or for bandwidth.
     pub(crate) closing: rt::StopRequest,
     gate: rt::Gate,
 }

@@ -106,7 +106,7 @@ impl Trio {
     }
 
     /// Waits until the process of `broker` has ended because of its decommission. A request cannot
-    /// tell this: if the machine loses its power at the end, neither an answer nor an error arrives.
+    /// tell this: if the machine then loses its power, neither an answer nor an error arrives.
     pub(super) async fn until_left(&self, broker: i32) {
         loop {
             let (sender, outcome) = oneshot::channel();

@@ -35,7 +35,8 @@ pub(crate) use sighting::SourceSighting;
 const READ_BYTES: usize = 512 << 10;
 /// Time for which the source waits for records.
 const READ_WAIT: Duration = Duration::from_millis(500);
-/// Time limit of a read from the source, including the wait for its quota. The network may be slow.
+/// Time limit of each fetch from the source, including a delay by the source's quota. It equals the
+/// longest time limit of a copy's fetch.
 const READ_TIME_MAX: Duration = Duration::from_secs(160);
 /// A part ends after this time, or when its list of keys has this many bytes.
 const PART_MAX: (Duration, usize) = (Duration::from_secs(1), 512 << 10);

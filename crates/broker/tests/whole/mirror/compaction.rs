@@ -242,6 +242,24 @@ fn a_key_that_only_verify_finds_is_repaired_by_a_recopy() {
 }
 
 #[test]
+fn a_comparison_that_the_source_never_answers_is_repeated() {
+    with_scripted(EXPIRING, None, async |old, new| {
+        new.until_range("t", 0, 0..2).await;
+        old.silent_offset.set(Some(0));
+        old.push(0, batch_at(3, &["after a gap"]));
+        let unchecked = async || new.status().await.total.unchecked_partitions;
+        until_equal("the copy is unchecked", unchecked, 1).await;
+        rt::sleep(Duration::from_secs(10)).await;
+        old.silent_offset.set(None);
+
+        rt::sleep(Duration::from_secs(140)).await;
+        assert_eq!(unchecked().await, 1, "the first comparison still waits");
+        until_equal("the second comparison finds nothing", unchecked, 0).await;
+        new.promote().await;
+    });
+}
+
+#[test]
 fn a_promotion_passes_an_end_that_compaction_has_removed() {
     with_scripted(&EXPIRING[..1], Some(1), async |_, new| {
         new.promote().await;

@@ -232,11 +232,11 @@ fn verify_finds_a_changed_and_a_missing_batch_and_a_recopy_repairs_them() {
 #[test]
 fn verify_gives_up_a_read_that_the_source_never_answers() {
     with_scripted_source(1, async |old, new| {
-        old.swallows_fetches.set(true);
+        old.silent_offset.set(Some(0));
         let client = new.client.clone();
         let verified = rt::spawn(rt::TaskClass::Kafka, async move { client.verify_mirror("t", 0).await });
         rt::sleep(Duration::from_secs(1)).await;
-        old.swallows_fetches.set(false);
+        old.silent_offset.set(None);
         assert_refused(verified.await, ErrorCode::NetworkException, "returns nothing from offset 0 on");
         assert_eq!(new.differences("t", 0).await, [""; 0]);
     });
@@ -245,7 +245,7 @@ fn verify_gives_up_a_read_that_the_source_never_answers() {
 #[test]
 fn a_stop_does_not_wait_for_a_verification() {
     with_scripted_source(1, async |old, new| {
-        old.swallows_fetches.set(true);
+        old.silent_offset.set(Some(0));
         let client = new.client.clone();
         let _verifying = rt::spawn(rt::TaskClass::Kafka, async move { client.verify_mirror("t", 0).await });
         rt::sleep(Duration::from_secs(1)).await;

@@ -50,8 +50,8 @@ pub(super) struct ScriptedSource {
     pub(super) settings: Rc<Cell<Settings>>,
     /// Whether fetches are answered like those beyond a quota of Kafka.
     pub(super) is_throttled: Rc<Cell<bool>>,
-    /// While this is set, a fetch silences its connection for good, as if the machine had vanished.
-    pub(super) swallows_fetches: Rc<Cell<bool>>,
+    /// A fetch from this offset silences its connection for good, as if the machine had vanished.
+    pub(super) silent_offset: Rc<Cell<Option<i64>>>,
     /// Whether the metadata lacks the topic, like that of a broker which has just started.
     pub(super) hides_topic: Rc<Cell<bool>>,
     /// The number of last partitions that the metadata lacks.
@@ -94,7 +94,7 @@ impl ScriptedSource {
             is_throttled,
             hides_topic,
             hidden_partitions,
-            swallows_fetches: Rc::default(),
+            silent_offset: Rc::default(),
             metadata_count: Rc::default(),
             fetch_version: Rc::new(Cell::new(12)),
             brokers: Rc::new(Cell::new(1)),
@@ -182,7 +182,6 @@ impl ScriptedSource {
             ApiKey::ListOffsets => {
                 encode_response(id, version, &self.offsets(&ListOffsetsRequest::decode(&mut frame, version).unwrap()))
             }
-            ApiKey::Fetch if self.swallows_fetches.get() => std::future::pending().await,
             ApiKey::Fetch => {
                 encode_response(id, version, &self.fetch(&FetchRequest::decode(&mut frame, version).unwrap()).await)
             }
@@ -240,6 +239,9 @@ impl ScriptedSource {
             return FetchResponse { throttle_time_ms: 500, ..Default::default() };
         }
         let wanted = || request.topics.iter().flat_map(|topic| &topic.partitions);
+        if wanted().any(|it| Some(it.fetch_offset) == self.silent_offset.get()) {
+            return std::future::pending().await;
+        }
         if wanted().all(|it| it.fetch_offset >= self.withheld_from.get().unwrap_or(self.range(it.partition).1)) {
             rt::sleep(Duration::from_millis(request.max_wait_ms as u64)).await;
         }

@@ -5,11 +5,12 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
+use ailurus_base::sync::oneshot;
 use ailurus_broker::Broker;
 use ailurus_cluster::Peering;
 use ailurus_cluster::metadata::brokers::Address;
 use ailurus_model::FormatLevel;
-use ailurus_rt::sim::{MachineConfig, SimDisk, World};
+use ailurus_rt::sim::{MachineConfig, Outcome, SimDisk, World};
 
 use super::{Settings, until};
 use crate::harness::{CLIENT, Harness, Remote};
@@ -59,17 +60,16 @@ impl MirrorStage {
 
     /// Stops a broker in an orderly way, and waits for its end.
     pub(super) async fn stop(&self, cluster: &'static str, id: i32) {
-        let has_ended = Rc::new(Cell::new(false));
-        let ask = async || {
-            let seen = has_ended.clone();
+        let host = format!("{cluster}{id}");
+        let has_ended = async || {
+            let (host, (sender, outcome)) = (host.clone(), oneshot::channel());
             self.change(move |harness| {
-                let server = &harness.servers[&format!("{cluster}{id}")];
-                server.stop();
-                seen.set(!server.is_running());
+                harness.servers[&host].stop();
+                _ = sender.send(harness.servers[&host].outcome());
             });
-            has_ended.get()
+            outcome.await.unwrap().map(Outcome::finished).is_some()
         };
-        until("the broker stops", ask).await;
+        until("the broker stops", has_ended).await;
     }
 
     /// Gives a machine without power an empty disk.

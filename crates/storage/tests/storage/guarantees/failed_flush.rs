@@ -11,7 +11,7 @@ fn after_failed_commit(seed: u64, count: usize) -> Sim {
 }
 
 /// Lets the flush of the commit after `count` batches fail. Returns `None` if the flush of the next
-/// spare file has overtaken it, and has got the error.
+/// spare file comes first, and fails instead.
 fn fail_commit(seed: u64, count: usize) -> Option<Sim> {
     let mut sim = with_batches(seed, count);
     let outcome = sim.run(|| async {

@@ -12,6 +12,7 @@ mod rebuild;
 mod restore;
 mod resumption;
 mod schemas;
+mod sweeps;
 mod uploads;
 
 use std::rc::Rc;

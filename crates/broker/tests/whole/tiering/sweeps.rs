@@ -1,0 +1,82 @@
+//! The manifests and the restore points that a sweep deletes after a restore, and those that it
+//! keeps.
+
+use ailurus_cluster::store::restore_point;
+use ailurus_wire::restore_store::RestoreStoreRequest;
+
+use super::restore::{all, live, lost_cluster, only, restore, step};
+use super::*;
+
+/// Longer than a sweep waits with a former owner's manifest, or with an unused restore point.
+const GRACE: Duration = Duration::from_secs(45);
+
+fn restore_points() -> Vec<u128> {
+    with_store(|store| store.objects().keys().filter_map(|name| restore_point::id_of(name)).collect())
+}
+
+/// Restores `t` with a delay of deletions that no test reaches.
+async fn restore_with_long_delay(client: &Client) {
+    let configs = vec!["remote.delete.delay.ms=3600000".into()];
+    restore(client, RestoreStoreRequest { configs, ..only("t", -1) }).await;
+}
+
+#[test]
+fn only_the_restore_points_of_an_abandoned_restore_are_deleted() {
+    let (abandoned, bucket) = live(2, &[], &lost_cluster(), async |_| {
+        restore(&client(), only("t", 1100)).await;
+        restore_points()
+    });
+    assert_eq!(abandoned.len(), 1);
+    live(3, &[], &bucket, async move |broker| {
+        let client = client();
+        restore(&client, all()).await;
+        let used = Vec::from_iter(restore_points().into_iter().filter(|id| !abandoned.contains(id)));
+        assert!(!used.is_empty());
+        step(&client, all(), "finish").await.unwrap();
+        rt::sleep(Duration::from_secs(20)).await;
+        assert!(restore_points().contains(&abandoned[0]), "a restore may be about to name it");
+
+        rt::sleep(GRACE).await;
+        assert_eq!(restore_points(), used);
+        let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
+        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
+        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
+        assert!(cluster.until_led("t", Duration::from_secs(9)).await);
+        check_readable(broker, 30..400).await;
+    });
+}
+
+#[test]
+fn a_restore_point_stays_while_its_deleted_topic_can_be_restored() {
+    live(2, &[], &lost_cluster(), async |broker| {
+        let client = client();
+        restore_with_long_delay(&client).await;
+        step(&client, all(), "finish").await.unwrap();
+        let topic = broker.target("t", 0).topic;
+        client.delete_topics(&["t".into()]).await.unwrap();
+        // A slow restore has written the first object, and the controller does not know it yet.
+        let [pending, foreign] = [restore_point::new_id(topic), restore_point::new_id(topic) ^ 1 << 64];
+        with_store(|store| {
+            store.objects().extend([pending, foreign].map(|id| (restore_point::name_of(id), "x".into())))
+        });
+
+        rt::sleep(GRACE).await;
+        assert_eq!([pending, foreign].map(|id| restore_points().contains(&id)), [true, false]);
+    });
+}
+
+#[test]
+fn a_topic_that_is_deleted_right_after_its_restore_outlives_the_handover() {
+    live(2, &[], &lost_cluster(), async |broker| {
+        let client = client();
+        restore_with_long_delay(&client).await;
+        client.delete_topics(&["t".into()]).await.unwrap();
+        step(&client, all(), "finish").await.unwrap();
+        rt::sleep(GRACE).await;
+
+        let done = restore(&client, only("t", -1)).await;
+        assert_eq!((done.topics[0].records, done.warnings), (370, Vec::new()));
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
+        check_readable(broker, 30..400).await;
+    });
+}

@@ -57,7 +57,7 @@ class Order(unittest.TestCase):
         listing = "a::one: test\nab::two: test\nc::a::three: test\n\n3 tests, 0 benchmarks\n"
         self.assertEqual(len(workspace.listed_tests("raft lib", listing, [])), 3)
         self.assertEqual(workspace.listed_tests("raft lib a", listing, ["a"]), ["a::one"])
-        with self.assertRaisesRegex(tools.Failed, "a module without tests"):
+        with self.assertRaisesRegex(tools.Failed, "no test that matches `b::"):
             workspace.listed_tests("raft lib a b", listing, ["a", "b"])
 
 

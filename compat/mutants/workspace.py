@@ -135,8 +135,9 @@ def listed_tests(program: str, listing: str, modules: list[str]) -> list[str]:
     """Returns the tests of `modules`, or all tests if there are no modules."""
     tests = re.findall(r"(?m)^(.+): test$", listing)
     prefixes = tuple(f"{module}::" for module in modules) or ("",)
-    if not all(any(test.startswith(prefix) for test in tests) for prefix in prefixes):
-        raise tools.Failed(f"`{program}` has no tests, or names a module without tests")
+    for prefix in prefixes:
+        if not any(test.startswith(prefix) for test in tests):
+            raise tools.Failed(f"`{program}` has no test that matches `{prefix}*`")
     return [test for test in tests if test.startswith(prefixes)]
 
 

@@ -12,7 +12,7 @@ import typing
 from confluent_kafka import Consumer, TopicPartition
 
 from driver import observe, tools
-from history import Seen, violations
+from history import Acknowledged, Seen, violations
 
 KINDS = ["librdkafka", "franz-go", "java"]
 
@@ -23,7 +23,7 @@ class Client:
     def __init__(self, name: str, command: list[object], writes: bool = True, reads: bool = True):
         self.name, self.writes, self.reads = name, writes, reads
         #: By partition.
-        self.acknowledged: dict[int, list[Seen]] = collections.defaultdict(list)
+        self.acknowledged: dict[int, list[Acknowledged]] = collections.defaultdict(list)
         self.read: dict[int, list[Seen]] = collections.defaultdict(list)
         self.errors: list[str] = []
         #: Errors that the consumer has returned to the application.
@@ -36,13 +36,18 @@ class Client:
     def _listen(self) -> None:
         # The last line of a killed client may be incomplete.
         for event in (json.loads(line) for line in self.child.stdout if line.startswith("{") and line.endswith("}\n")):
-            seen = {"producer_send_success": self.acknowledged, "record_data": self.read}.get(event["name"])
-            if seen is not None:
-                seen[event["partition"]].append((event["offset"], event["value"]))
+            if event["name"] == "producer_send_success":
+                self.acknowledged[event["partition"]].append((event["offset"], event["value"]))
+            elif event["name"] == "record_data":
+                self.read[event["partition"]].append((event["offset"], event["value"]))
             elif event["name"] == "producer_send_error":
                 self.errors.append(event["message"])
             elif event["name"] == "consumer_error":
                 self.read_errors.append(event["message"])
+
+    def last_offset(self, partition: int) -> int:
+        """Returns the offset of the last acknowledgement that has one."""
+        return next(offset for offset, _ in reversed(self.acknowledged[partition]) if offset is not None)
 
     def check(self) -> None:
         """Fails if the client has ended, or has given up a record."""
@@ -86,7 +91,7 @@ class Load:
     def until_read(self, partitions: int) -> None:
         """Waits until each consumer has read everything that was acknowledged so far."""
         writers = [client for client in self.clients if client.writes]
-        lasts = [max(client.acknowledged[partition][-1][0] for client in writers) for partition in range(partitions)]
+        lasts = [max(client.last_offset(partition) for client in writers) for partition in range(partitions)]
         for partition, last in enumerate(lasts):
             for client in (client for client in self.clients if client.reads):
                 has_read = lambda: client.check() or any(offset >= last for offset, _ in client.read[partition][-1:])

@@ -7,9 +7,12 @@ import typing
 
 #: An offset, and the value that a client has seen there.
 Seen = tuple[int, str]
+#: librdkafka reports no offset for a batch whose request has failed, if the next batch succeeds.
+#: The sequence numbers then imply that the log has both.
+Acknowledged = tuple[int | None, str]
 
 
-def violations(log: list[Seen], acknowledged: list[Seen], readers: dict[str, list[Seen]]) -> typing.Iterator[str]:
+def violations(log: list[Seen], acknowledged: list[Acknowledged], readers: dict[str, list[Seen]]) -> typing.Iterator[str]:
     """Yields a sentence for each violation. `log` was read after all faults had ended."""
     last: dict[str, int] = {}
     for place, (offset, value) in enumerate(log):
@@ -19,10 +22,12 @@ def violations(log: list[Seen], acknowledged: list[Seen], readers: dict[str, lis
         if int(number) <= last.get(producer, -1):
             yield f"{value} at offset {offset} is duplicated or out of order"
         last[producer] = int(number)
-    stored = dict(log)
-    for offset, value in acknowledged:
-        if stored.get(offset) != value:
-            yield f"{value} was acknowledged at offset {offset}, where the log has {stored.get(offset)}"
+    stored, values = dict(log), {value for _, value in log}
+    for promised, value in acknowledged:
+        if promised is None and value not in values:
+            yield f"{value} was acknowledged without an offset, and is not in the log"
+        if promised is not None and stored.get(promised) != value:
+            yield f"{value} was acknowledged at offset {promised}, where the log has {stored.get(promised)}"
     for reader, read in readers.items():
         # A member of a group may go back to its committed offset, but never skip a record.
         end = 0

@@ -11,6 +11,11 @@ class Violations(unittest.TestCase):
     def test_a_correct_history_has_none(self) -> None:
         self.assertEqual(list(violations(LOG, LOG[1:], {"a": LOG[:2] + LOG})), [])
 
+    def test_a_record_that_is_acknowledged_without_an_offset_must_be_in_the_log(self) -> None:
+        self.assertEqual(list(violations(LOG, [(None, "1.0"), LOG[2]], {})), [])
+        [found] = violations(LOG, [(None, "1.2"), LOG[2]], {})
+        self.assertIn("1.2 was acknowledged without an offset", found)
+
     def test_each_kind_is_found(self) -> None:
         cases = [
             ([*LOG, (4, "1.4")], [], [], "has the offset 4"),

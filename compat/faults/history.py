@@ -12,7 +12,7 @@ Seen = tuple[int, str]
 Acknowledged = tuple[int | None, str]
 
 
-def violations(log: list[Seen], acknowledged: list[Acknowledged], readers: dict[str, list[Seen]]) -> typing.Iterator[str]:
+def violations(log: list[Seen], acknowledged: typing.Sequence[Acknowledged], readers: dict[str, list[Seen]]) -> typing.Iterator[str]:
     """Yields a sentence for each violation. `log` was read after all faults had ended."""
     last: dict[str, int] = {}
     for place, (offset, value) in enumerate(log):

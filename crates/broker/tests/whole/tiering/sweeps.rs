@@ -12,7 +12,7 @@ use ailurus_wire::restore_store::RestoreStoreRequest;
 use super::restore::{all, live, lost_cluster, only, restore, step};
 use super::*;
 
-/// Longer than a sweep waits before it deletes a former owner's manifest, or an unused restore point.
+/// Longer than a sweep keeps a former owner's manifest, or an unused restore point.
 const GRACE: Duration = Duration::from_secs(45);
 /// The time for which a deleted topic can be restored.
 const DELETE_DELAY: Duration = Duration::from_secs(120);

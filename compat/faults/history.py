@@ -7,8 +7,8 @@ import typing
 
 #: An offset, and the value that a client has seen there.
 Seen = tuple[int, str]
-#: librdkafka reports no offset for a batch whose request has failed, if the next batch succeeds.
-#: The sequence numbers then imply that the log has both.
+#: The offset and the value of an acknowledged record. librdkafka reports no offset if a request
+#: fails and the next one succeeds. The sequence numbers then imply that the log has both batches.
 Acknowledged = tuple[int | None, str]
 
 

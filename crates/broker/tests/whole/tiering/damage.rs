@@ -459,20 +459,41 @@ fn the_objects_below_a_missing_page_stay_readable() {
     });
 }
 
+/// Removes an object with five batches, of which retired shared objects have the first four. Waits
+/// for the end of its repair, and returns its name.
+async fn repair_in_part(broker: Broker) -> String {
+    broker.create("t", 1, TIERED).await;
+    for end in [2, 4, 6, 8, 10] {
+        fill(1).await;
+        until_only_remote(broker, end).await;
+    }
+    let [(name, _)] = own_objects().try_into().unwrap();
+    spoil(&name, REMOVED);
+    verify_all(&client()).await;
+    until_lost().await;
+    name
+}
+
 #[test]
 fn retired_shared_objects_repair_the_object_that_has_replaced_them() {
     with_settings(&[NO_SWEEPS], async |broker| {
-        broker.create("t", 1, TIERED).await;
-        for end in [2, 4, 6, 8, 10] {
-            fill(1).await;
-            until_only_remote(broker, end).await;
-        }
-        let [(name, _)] = own_objects().try_into().unwrap();
-        spoil(&name, REMOVED);
-        verify_all(&client()).await;
-        until_lost().await;
+        repair_in_part(broker).await;
         check_readable(broker, 0..8).await;
         assert_eq!(skip(true).await, [8..10; 1], "only the last batch was never in a shared object");
+    });
+}
+
+#[test]
+fn an_object_is_not_replaced_for_the_records_that_its_repair_could_not_copy() {
+    with_settings(&[NO_SWEEPS], async |broker| {
+        let name = repair_in_part(broker).await;
+        assert!(!listed_objects(broker).await.contains(&name), "the repair has written another object");
+        let partition = broker.cluster.local().partition(broker.target("t", 0)).unwrap();
+        let [(lost, true)] = &partition.remote().damage()[..] else { panic!("one damage is beyond repair") };
+        assert_eq!((&lost.name, lost.offsets.clone()), (&name, Offset(8)..Offset(10)));
+        assert!(!partition.remote().may_be_replaced(lost).await);
+        let copied = TierDamage { offsets: Offset(0)..Offset(8), ..lost.clone() };
+        assert!(partition.remote().may_be_replaced(&copied).await);
     });
 }
 

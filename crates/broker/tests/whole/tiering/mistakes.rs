@@ -310,9 +310,7 @@ fn a_partition_that_begins_empty_in_an_old_cluster_does_not_replace_the_stored_o
     for batches in [0, 150] {
         later.with_disk_of(&backup).live(async move |broker| {
             until_problem("ailurus storage restore").await;
-            let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
-            let replica = cluster.state().partition(target).unwrap().replicas[0].id;
-            cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
+            lose_replicas(broker, "t").await;
             rt::sleep(Duration::from_secs(5)).await;
             fill(batches).await;
             let failed = restore_step("topics").await;

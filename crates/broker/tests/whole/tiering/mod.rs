@@ -168,6 +168,13 @@ async fn alter(topic: &str, settings: &[(&str, &str)]) -> Result<(), String> {
     client().alter_configs(&Resource::Topic(topic.into()), &changes, false).await.map_err(|error| error.to_string())
 }
 
+/// Replaces the only replica of each partition of `topic` by an empty one.
+async fn lose_replicas(broker: Broker, topic: &str) {
+    let cluster = broker.cluster.local();
+    let lost = cluster.state().topic(topic).unwrap().iter().map(|(id, placed)| (id, placed.replicas[0].id)).collect();
+    cluster.submit(Command::RenewReplicas(lost)).await.unwrap();
+}
+
 async fn delete_before(topic: &str, offset: i64) {
     for (_, start) in client().delete_records(&[((topic.to_owned(), 0), offset)].into()).await.unwrap() {
         assert_eq!(start.unwrap(), offset);

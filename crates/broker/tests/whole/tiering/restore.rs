@@ -449,10 +449,8 @@ fn a_read_only_cluster_serves_the_topics_and_sends_no_write() {
 fn a_partition_that_loses_its_disk_during_a_restore_begins_at_its_restore_point_again() {
     live(2, &[], &lost_cluster(), async |broker| {
         restore(&client(), only("t", -1)).await;
-        let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
-        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
-        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
-        assert!(cluster.until_led("t", Duration::from_secs(9)).await);
+        lose_replicas(broker, "t").await;
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
         check_readable(broker, 30..400).await;
     });
 }

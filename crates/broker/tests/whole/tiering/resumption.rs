@@ -7,13 +7,6 @@ use super::inspection::verify_all;
 use super::*;
 use crate::trio::on_three;
 
-/// Replaces the only replica of each partition of `topic` by an empty one.
-async fn lose_replicas(broker: Broker, topic: &str) {
-    let cluster = broker.cluster.local();
-    let lost = cluster.state().topic(topic).unwrap().iter().map(|(id, placed)| (id, placed.replicas[0].id)).collect();
-    cluster.submit(Command::RenewReplicas(lost)).await.unwrap();
-}
-
 #[test]
 fn a_partition_without_replicas_waits_for_the_store_and_continues_at_its_offsets() {
     with_broker(async |broker| {

@@ -55,10 +55,8 @@ fn only_the_restore_points_of_an_abandoned_restore_are_deleted() {
 
         rt::sleep(GRACE).await;
         assert_eq!(restore_points(), used);
-        let (cluster, target) = (broker.cluster.local(), broker.target("t", 0));
-        let replica = cluster.state().partition(target).unwrap().replicas[0].id;
-        cluster.submit(Command::RenewReplicas(vec![(target, replica)])).await.unwrap();
-        assert!(cluster.until_led("t", Duration::from_secs(9)).await);
+        lose_replicas(broker, "t").await;
+        assert!(broker.cluster.local().until_led("t", Duration::from_secs(9)).await);
         check_readable(broker, 30..400).await;
     });
 }

@@ -67,18 +67,27 @@ def start_copier(cluster: Cluster, partition: int, in_group: bool) -> scenarios.
 
 
 def copied(copier: scenarios.Program) -> int:
-    """Returns the number of records that the latest run of a copier has committed."""
-    if copier.has_finished():
+    """Returns the number of records that the latest run of a copier has committed, and starts the next run if it has ended."""
+    has_finished = copier.has_finished()
+    count = int(["0", *re.findall(r'"totalProcessed":(\d+),', copier.output())][-1])
+    if has_finished:
         # A member of a group ends if it gets no partition with records to copy.
         copier.start()
-    return int(["0", *re.findall(r'"totalProcessed":(\d+),', copier.output())][-1])
+    return count
 
 
 def make_busy(source: Input, copiers: list[scenarios.Program]) -> None:
-    """Adds input, and waits until a copier has committed some of it."""
+    """Adds input, and waits until a copier commits."""
+    counts = [copied(copier) for copier in copiers]
     source.extend()
-    before = [copied(copier) for copier in copiers]
-    observe.until("a copier commits", lambda: any(copied(copier) > count for copier, count in zip(copiers, before)), interval=0.01)
+
+    def has_committed() -> bool:
+        # Each run counts from zero, so only successive counts can be compared.
+        nonlocal counts
+        previous, counts = counts, [copied(copier) for copier in copiers]
+        return any(count > earlier for count, earlier in zip(counts, previous))
+
+    observe.until("a copier commits", has_committed, interval=0.01)
 
 
 def compare(who: str, found: list[list[str]], expected: list[list[str]]) -> None:
@@ -128,6 +137,7 @@ def copy(cluster: Cluster, options: argparse.Namespace, in_group: bool) -> str:
 
 
 if __name__ == "__main__":
+    tools.run(sys.stdout, sys.executable, "-m", "unittest", "discover", pathlib.Path(__file__).parent)
     scenarios.main(
         "copier",
         {

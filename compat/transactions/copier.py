@@ -18,7 +18,7 @@ from driver.cluster import Cluster  # noqa: E402
 
 #: There is one copier for each partition.
 PARTITIONS = 2
-#: Records for each partition before each kill. The copiers are still busy with them at the kill.
+#: Records for each partition before each kill. The copiers are usually still busy with them then.
 RECORDS_PER_KILL = 200
 #: With the copier's batches of 512 bytes, a transaction has several batches in flight.
 RECORDS_PER_TRANSACTION, VALUE_BYTES = 20, 100
@@ -66,28 +66,34 @@ def start_copier(cluster: Cluster, partition: int, in_group: bool) -> scenarios.
     return scenarios.Program(name, "java", "org.apache.kafka.tools.TransactionalMessageCopier", *words)
 
 
-def copied(copier: scenarios.Program) -> int:
-    """Returns the number of records that the latest run of a copier has committed, and starts the next run if it has ended."""
-    has_finished = copier.has_finished()
-    count = int(["0", *re.findall(r'"totalProcessed":(\d+),', copier.output())][-1])
-    if has_finished:
-        # A member of a group ends if it gets no partition with records to copy.
+def restart_if_finished(copier: scenarios.Program) -> None:
+    """A member of a group ends if it gets no partition with records to copy."""
+    if copier.has_finished():
         copier.start()
-    return count
+
+
+class Progress:
+    """Notices the commits of a copier, and keeps it running. Each run counts from zero."""
+
+    def __init__(self, copier: scenarios.Program):
+        self._copier, self._count = copier, 0
+        self.has_advanced()
+
+    def has_advanced(self) -> bool:
+        """Returns whether the copier has committed since the last call."""
+        has_finished = self._copier.has_finished()
+        count = int(["0", *re.findall(r'"totalProcessed":(\d+),', self._copier.output())][-1])
+        previous, self._count = self._count, 0 if has_finished else count
+        if has_finished:
+            self._copier.start()
+        return count > previous
 
 
 def make_busy(source: Input, copiers: list[scenarios.Program]) -> None:
     """Adds input, and waits until a copier commits."""
-    counts = [copied(copier) for copier in copiers]
+    watched = [Progress(copier) for copier in copiers]
     source.extend()
-
-    def has_committed() -> bool:
-        # Each run counts from zero, so only successive counts can be compared.
-        nonlocal counts
-        previous, counts = counts, [copied(copier) for copier in copiers]
-        return any(count > earlier for count, earlier in zip(counts, previous))
-
-    observe.until("a copier commits", has_committed, interval=0.01)
+    observe.until("a copier commits", lambda: any(progress.has_advanced() for progress in watched), interval=0.01)
 
 
 def compare(who: str, found: list[list[str]], expected: list[list[str]]) -> None:
@@ -119,7 +125,7 @@ def copy(cluster: Cluster, options: argparse.Namespace, in_group: bool) -> str:
 
         def is_complete() -> bool:
             for copier in copiers:
-                copied(copier)
+                restart_if_finished(copier)
             return all(len(found) >= len(wanted) for found, wanted in zip(reader.values(), source.committed))
 
         try:

@@ -3,31 +3,44 @@
 import unittest
 from unittest import mock
 
-import copier
+from copier import make_busy
 
 
-def make_busy(counts):
-    """Calls `make_busy` with one copier, whose reported count follows `counts`, and returns the unread ones."""
-    remaining = iter(counts)
-    with mock.patch.object(copier, "copied", lambda _: next(remaining)):
-        copier.make_busy(mock.Mock(), [mock.Mock()])
-    return list(remaining)
+class Copier:
+    """Shows the next of its `steps` at each look: a count of committed records, and whether the run has ended."""
+
+    def __init__(self, *steps):
+        self.steps, self.count, self.starts = list(steps), 0, 0
+
+    def has_finished(self):
+        self.count, has_finished = self.steps.pop(0)
+        return has_finished
+
+    def output(self):
+        return f'"totalProcessed":{self.count},'
+
+    def start(self):
+        self.count, self.starts = 0, self.starts + 1
 
 
 class Commits(unittest.TestCase):
-    def test_a_commit_counts_in_a_run_that_copies_less_than_its_predecessor(self):
-        self.assertEqual(make_busy([800, 800, 0, 0, 20, 40]), [40])
+    def expect_wait(self, *steps):
+        """Checks that the wait ends with the last step, and that each ended run gets a successor."""
+        copier = Copier(*steps)
+        make_busy(mock.Mock(), [copier])
+        self.assertEqual((copier.steps, copier.starts), ([], sum(has_finished for _, has_finished in steps)))
 
-    def test_a_commit_counts_if_it_comes_before_the_input_is_confirmed(self):
-        program, source = mock.Mock(), mock.Mock()
-        program.has_finished.return_value, program.output.return_value = False, ""
-        source.extend.side_effect = lambda: program.output.configure_mock(side_effect=['"totalProcessed":200,'])
-        copier.make_busy(source, [program])
-        self.assertEqual(program.output.call_count, 2)
+    def test_a_run_may_copy_less_than_its_predecessor(self):
+        self.expect_wait((800, False), (800, True), (0, False), (20, False))
 
-    def test_the_last_commit_of_a_run_is_read_before_the_next_run_starts(self):
-        program = mock.Mock()
-        program.has_finished.return_value = True
-        program.output.side_effect = lambda: "" if program.start.called else '"totalProcessed":20,'
-        self.assertEqual(copier.copied(program), 20)
-        program.start.assert_called_once()
+    def test_a_run_may_copy_everything_before_the_first_look(self):
+        self.expect_wait((800, True), (200, False))
+
+    def test_the_last_commit_of_a_run_counts(self):
+        self.expect_wait((20, False), (20, False), (40, True))
+
+    def test_a_commit_may_come_before_the_input_is_confirmed(self):
+        copier, source = Copier((0, False)), mock.Mock()
+        source.extend.side_effect = lambda: setattr(copier, "steps", [(200, False)])
+        make_busy(source, [copier])
+        self.assertEqual(copier.steps, [])

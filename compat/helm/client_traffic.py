@@ -6,7 +6,7 @@ import time
 import typing
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # type: ignore[import-not-found]
-from faults.history import Seen, violations
+from faults.history import Acknowledged, Seen, violations
 
 from .control_plane import until
 
@@ -21,7 +21,7 @@ class Traffic:
         self.settings = settings | {"reconnect.backoff.max.ms": 500, "log_level": 2}
         self.settings |= {"socket.connection.setup.timeout.ms": 3000, "topic.metadata.refresh.interval.ms": 2000}
         self.settings |= {"metadata.max.age.ms": 900_000}
-        self.acknowledged: dict[int, list[Seen]] = collections.defaultdict(list)
+        self.acknowledged: dict[int, list[Acknowledged]] = collections.defaultdict(list)
         self.read: dict[int, list[Seen]] = collections.defaultdict(list)
         self.sent, self.stopping = 0, threading.Event()
         self.failures: list[str] = []

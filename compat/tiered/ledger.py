@@ -129,8 +129,8 @@ class Writer:
     def __init__(self, ledger: Ledger, codec: str, transaction_steps: int) -> None:
         self.ledger, self.name, self.transaction_steps = ledger, codec, transaction_steps
         self.sent, self.rounds = 0, 0
-        # Only `flush` sends, so a step has one batch per partition. With two, librdkafka would report
-        # no offset for the first one if its request failed and the next one succeeded.
+        # Only `flush` sends, so a step has one batch per partition. With two, librdkafka would
+        # report no offset for the first one if its request failed and the next one succeeded.
         settings = {"enable.idempotence": True, "compression.type": codec, "linger.ms": 5000}
         self.producer = Producer(ledger.settings | settings | ({"transactional.id": codec} if transaction_steps else {}))
         if transaction_steps:

@@ -45,7 +45,8 @@ class Transaction:
     process: Process
     #: The place of each value, in the order of writing.
     places: dict[str, str]
-    #: The acknowledged offset of each value. librdkafka reports none if a request fails and the next one succeeds.
+    #: The acknowledged offset of each value. librdkafka reports none if a request fails and the
+    #: next one succeeds.
     offsets: dict[str, int] = dataclasses.field(default_factory=dict)
     commit_requested: float = math.inf
     #: The result that the client has reported, if it knows one.

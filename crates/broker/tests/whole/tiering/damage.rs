@@ -460,7 +460,7 @@ fn the_objects_below_a_missing_page_stay_readable() {
 }
 
 /// Removes an object with five batches, of which retired shared objects have the first four. Waits
-/// for the end of its repair, and returns its name.
+/// for the end of the repair, and returns the object's name.
 async fn repair_in_part(broker: Broker) -> String {
     broker.create("t", 1, TIERED).await;
     for end in [2, 4, 6, 8, 10] {
@@ -489,7 +489,7 @@ fn an_object_is_not_replaced_for_the_records_that_its_repair_could_not_copy() {
         let name = repair_in_part(broker).await;
         assert!(!listed_objects(broker).await.contains(&name), "the repair has written another object");
         let partition = broker.cluster.local().partition(broker.target("t", 0)).unwrap();
-        let [(lost, true)] = &partition.remote().damage()[..] else { panic!("one damage is beyond repair") };
+        let [(lost, true)] = &partition.remote().damage()[..] else { panic!("expected one damage beyond repair") };
         assert_eq!((&lost.name, lost.offsets.clone()), (&name, Offset(8)..Offset(10)));
         assert!(!partition.remote().may_be_replaced(lost).await);
         let copied = TierDamage { offsets: Offset(0)..Offset(8), ..lost.clone() };

@@ -10,7 +10,7 @@ import typing
 from confluent_kafka import Consumer, KafkaError, Producer
 
 from driver import observe, tools
-from history import Acknowledged, Seen, violations
+from history import Seen, violations
 
 TOPIC, GROUP, PARTITIONS = "orders", "billing", 3
 RECORDS_PER_SECOND = 100
@@ -24,7 +24,7 @@ class Shop:
     def __init__(self):
         self._numbers = itertools.count()
         #: By partition.
-        self._acknowledged: dict[int, list[Acknowledged]] = collections.defaultdict(list)
+        self._acknowledged: dict[int, list[Seen]] = collections.defaultdict(list)
         self._read: dict[int, list[Seen]] = collections.defaultdict(list)
         self._errors: list[str] = []
         #: The longest time that a record has waited for its acknowledgement.

@@ -112,7 +112,10 @@ class Member:
 
 
 def initialize() -> Producer:
-    producer = Producer(SETTINGS | {"transactional.id": JOB.name, "transaction.timeout.ms": JOB.transaction_ms})
+    # Only `flush` sends, so a step has one batch per partition. With two, librdkafka would report
+    # no offset for the first one if its request failed and the next one succeeded.
+    batching = {"linger.ms": JOB.transaction_ms // 2}
+    producer = Producer(SETTINGS | batching | {"transactional.id": JOB.name, "transaction.timeout.ms": JOB.transaction_ms})
     say(event="start", process=JOB.process, id=JOB.name, group=JOB.group)
     producer.init_transactions()
     say(event="ready", process=JOB.process)

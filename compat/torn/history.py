@@ -45,8 +45,7 @@ class Transaction:
     process: Process
     #: The place of each value, in the order of writing.
     places: dict[str, str]
-    #: The acknowledged offset of each value. librdkafka reports none if a request fails and the
-    #: next one succeeds.
+    #: The acknowledged offset of each value.
     offsets: dict[str, int] = dataclasses.field(default_factory=dict)
     commit_requested: float = math.inf
     #: The result that the client has reported, if it knows one.
@@ -94,8 +93,7 @@ class History:
             case "commit":
                 transaction = self.transactions[event["transaction"]]
                 transaction.commit_requested = self.now
-                acknowledged = zip(transaction.places, event["offsets"], strict=True)
-                transaction.offsets = {value: offset for value, offset in acknowledged if offset is not None}
+                transaction.offsets = dict(zip(transaction.places, event["offsets"], strict=True))
             case "end":
                 transaction = self.transactions[event["transaction"]]
                 transaction.committed = event["committed"]

@@ -7,8 +7,8 @@ import typing
 
 #: An offset, and the value that a client has seen there.
 Seen = tuple[int, str]
-#: The offset and the value of an acknowledged record. librdkafka reports no offset if a request
-#: fails and the next one succeeds. The sequence numbers then imply that the log has both batches.
+#: The offset and the value of an acknowledged record. Only an implicit acknowledgement of
+#: librdkafka has no offset: see `implicit.py`.
 Acknowledged = tuple[int | None, str]
 
 

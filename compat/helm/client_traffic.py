@@ -1,12 +1,14 @@
 """A producer and a member of a group, with librdkafka, and the check that nothing was lost."""
 
 import collections
+import logging
 import threading
 import time
 import typing
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition  # type: ignore[import-not-found]
 from faults.history import Acknowledged, Seen, violations
+from faults.implicit import ImplicitAcks
 
 from .control_plane import until
 
@@ -25,7 +27,8 @@ class Traffic:
         self.read: dict[int, list[Seen]] = collections.defaultdict(list)
         self.sent, self.stopping = 0, threading.Event()
         self.failures: list[str] = []
-        self.producer = Producer(self.settings | {"enable.idempotence": True})
+        self.acks = ImplicitAcks(printed_level=logging.CRITICAL)
+        self.producer = Producer(self.settings | self.acks.settings())
         self.group = Consumer(self.settings | {"group.id": "shop", "auto.offset.reset": "earliest"})
         self.group.subscribe([TOPIC])
         self.thread = threading.Thread(target=self._run, daemon=True)
@@ -43,7 +46,7 @@ class Traffic:
         if error:
             self.failures.append(str(error))
         else:
-            self.acknowledged[record.partition()].append((record.offset(), record.value().decode()))
+            self.acknowledged[record.partition()].append((self.acks.offset(record), record.value().decode()))
 
     def _consume(self, consumer: typing.Any, into: dict[int, list[Seen]]) -> None:
         for record in consumer.consume(10_000, 0):

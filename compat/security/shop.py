@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import logging
 import threading
 import time
 import typing
@@ -11,6 +12,7 @@ from confluent_kafka import Consumer, KafkaError, Producer
 
 from driver import observe, tools
 from history import Seen, violations
+from implicit import ImplicitAcks
 
 TOPIC, GROUP, PARTITIONS = "orders", "billing", 3
 RECORDS_PER_SECOND = 100
@@ -27,6 +29,7 @@ class Shop:
         self._acknowledged: dict[int, list[Seen]] = collections.defaultdict(list)
         self._read: dict[int, list[Seen]] = collections.defaultdict(list)
         self._errors: list[str] = []
+        self._acks = ImplicitAcks(printed_level=logging.CRITICAL)
         #: The longest time that a record has waited for its acknowledgement.
         self.wait_seconds_max = 0.0
 
@@ -78,11 +81,11 @@ class Shop:
     def _on_delivery(self, error: KafkaError | None, record: typing.Any) -> None:
         if error:
             return self._errors.append(str(error))
-        self._acknowledged[record.partition()].append((record.offset(), record.value().decode()))
+        self._acknowledged[record.partition()].append((self._acks.offset(record), record.value().decode()))
         self.wait_seconds_max = max(self.wait_seconds_max, record.latency())
 
     def _write(self, settings: dict[str, object], stop: threading.Event) -> None:
-        producer = Producer(settings | {"enable.idempotence": True})
+        producer = Producer(settings | self._acks.settings())
         while not stop.is_set():
             number = next(self._numbers)
             producer.produce(TOPIC, f"1.{number}", partition=number % PARTITIONS, on_delivery=self._on_delivery)

@@ -1,4 +1,4 @@
-"""Tells librdkafka's implicit acknowledgements from responses of a broker that lack an offset.
+"""Distinguishes librdkafka's implicit acknowledgements from responses without an offset.
 
 If a request fails and the next one succeeds, the sequence numbers imply that the log has both
 batches. librdkafka then acknowledges the first batch without an offset. Only its debug log says
@@ -25,7 +25,10 @@ class Report(typing.Protocol):
 
 
 class ImplicitAcks(logging.Handler):
-    """Reads the log of one producer. `poll` delivers each line before the reports that it announces."""
+    """The implicit acknowledgements that a producer has announced in its log.
+
+    `poll` delivers each line of the log before the reports that it announces.
+    """
 
     def __init__(self, printed_level: int = logging.INFO) -> None:
         super().__init__()
@@ -49,7 +52,10 @@ class ImplicitAcks(logging.Handler):
             print(f"{record.created:.3f} {line}", file=sys.stderr)
 
     def offset(self, report: Report) -> int | None:
-        """Returns the offset of a delivered record, or None if its acknowledgement is implicit."""
+        """Returns the offset of a delivered record, or None if its acknowledgement is implicit.
+
+        Returns `INVALID_OFFSET` if the offset is missing without an announcement.
+        """
         place, offset = (report.topic(), report.partition()), report.offset()
         if offset is not None:
             return offset

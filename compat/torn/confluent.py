@@ -112,9 +112,9 @@ class Member:
 
 
 def initialize() -> Producer:
-    # Only `flush` sends, so a step has one batch per partition. With two, librdkafka would report
-    # no offset for the first one if its request failed and the next one succeeded.
-    batching = {"linger.ms": JOB.transaction_ms // 2}
+    # Records wait for `flush`, so a step has one batch per partition. With two, librdkafka would
+    # report no offset for the first one if its request failed and the next one succeeded.
+    batching = {"linger.ms": JOB.transaction_ms - 1}
     producer = Producer(SETTINGS | batching | {"transactional.id": JOB.name, "transaction.timeout.ms": JOB.transaction_ms})
     say(event="start", process=JOB.process, id=JOB.name, group=JOB.group)
     producer.init_transactions()

@@ -61,6 +61,7 @@ WRONG = [
     ({"torn transaction"}, UNKNOWN, {"source-0": [A], "source-1": [C]}),
     ({"torn transaction"}, [*OPEN, end("t", False)], {"source-1": [C]}),
     ({"lost transaction"}, COMMITTED, {}),
+    ({"moved record"}, [*OPEN, commit("t", None, 1, 0), end("t", True)], ALL),
     ({"aborted read"}, OPEN, ALL),
     ({"aborted read"}, [*UNKNOWN, end("t", False)], ALL),
     ({"aborted read", "diverging reader"}, [*UNKNOWN, read(A)], {}),

@@ -221,10 +221,17 @@ impl World {
             }
             Step::Pass { ms } => self.pass(ms),
             Step::FailNext { kept } => self.fail_next = Some(kept),
-            Step::Reload => {
-                self.stm = self.load(&self.log);
-                std::mem::take(&mut self.parked).into_values().for_each(|at| self.clients[at].next = Next::Join);
-            }
+            Step::Reload => self.reload(),
+        }
+    }
+
+    fn reload(&mut self) {
+        self.stm = self.load(&self.log);
+        std::mem::take(&mut self.parked).into_values().for_each(|at| self.clients[at].next = Next::Join);
+        // A classic group stores the removal of a member only with its next assignment, as in Kafka.
+        let members = self.stm.describe("g").members;
+        for client in self.clients.iter_mut().filter(|client| members.iter().any(|it| it.member_id == client.id)) {
+            client.is_removed = false;
         }
     }
 
@@ -538,6 +545,20 @@ fn no_member_is_admitted_before_the_first_assignment_is_stored() {
         }
         world.finish();
     }
+}
+
+#[test]
+fn a_classic_member_keeps_its_partitions_if_its_removal_was_not_stored() {
+    let mut world = World::new(false);
+    world.restart(0, false, Kind::Cooperative, 1);
+    (0..3).for_each(|_| world.act(0, false, false));
+    world.restart(1, false, Kind::Eager, 1);
+    (0..2).for_each(|_| world.act(1, false, false));
+    world.pass(20_000);
+    assert!(world.clients[0].is_removed, "it has not joined within the rebalance timeout");
+    world.reload();
+    assert_eq!(world.check_owners().len(), 4);
+    world.finish();
 }
 
 proptest! {

@@ -214,7 +214,9 @@ impl ClassicGroup {
                 return Err(CoordinatorError::FencedInstanceId);
             }
         }
-        self.members.get(member_id).map(|_| ()).ok_or(CoordinatorError::UnknownMemberId)
+        // A request may arrive before the timer that removes a departed member.
+        let member = self.members.get(member_id).filter(|member| !member.has_departed());
+        member.map(|_| ()).ok_or(CoordinatorError::UnknownMemberId)
     }
 
     fn check_generation(&self, generation: i32) -> Result<(), CoordinatorError> {

@@ -396,6 +396,13 @@ impl Group {
         self.classic.replay_group(cx, stored);
     }
 
+    /// Starts the rebalance of a downgrade, after all records of the decision have been applied.
+    pub(crate) fn appended(&mut self, cx: &mut Cx<'_>) {
+        if matches!(self.protocol, Classic) {
+            self.classic.remove_departed(cx);
+        }
+    }
+
     /// Applies a record of a consumer group.
     pub(crate) fn replay_consumer(&mut self, cx: &mut Cx<'_>, record: &ConsumerRecord) {
         if !matches!(self.protocol, Consumer(_)) && !record.is_tombstone() {

@@ -134,10 +134,7 @@ impl ClassicGroup {
     /// Iterates over the members, each as the request with which it would join again, and with its
     /// assignment.
     pub(crate) fn joins(&self) -> impl Iterator<Item = (JoinRequest, &[u8])> {
-        self.members
-            .iter()
-            .filter(|member| !member.has_departed())
-            .map(|member| (member.as_join(), &*member.assignment))
+        self.members.iter().map(|member| (member.as_join(), &*member.assignment))
     }
 
     pub(crate) fn members_count(&self) -> usize {
@@ -214,9 +211,7 @@ impl ClassicGroup {
                 return Err(CoordinatorError::FencedInstanceId);
             }
         }
-        // A request may arrive before the timer that removes a departed member.
-        let member = self.members.get(member_id).filter(|member| !member.has_departed());
-        member.map(|_| ()).ok_or(CoordinatorError::UnknownMemberId)
+        self.members.get(member_id).map(|_| ()).ok_or(CoordinatorError::UnknownMemberId)
     }
 
     fn check_generation(&self, generation: i32) -> Result<(), CoordinatorError> {

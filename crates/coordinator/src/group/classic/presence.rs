@@ -112,20 +112,24 @@ impl ClassicGroup {
         }
     }
 
+    /// Removes the member that a downgrade has stored, and starts the rebalance. No request may see
+    /// that member, which has neither a subscription nor an assignment. Writes no record.
+    pub(crate) fn remove_departed(&mut self, cx: &mut Cx<'_>) {
+        let departed = self.members.ids(ClassicMember::has_departed);
+        // A downgrade stores at least one other member. Without one, the timer empties the group.
+        if !departed.is_empty() && departed.len() < self.members.len() {
+            let gone = self.remove_members(cx, departed);
+            self.rebalance(cx, RebalanceCause::of(RebalanceReason::Downgraded, &gone));
+        }
+    }
+
     /// Processes all deadlines that have passed.
     pub(crate) fn on_time(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now.tick;
         self.pending.retain(|_, ends| *ends > now);
         let silent = self.members.ids(|member| member.session_ends.is_some_and(|ends| ends <= now));
         let gone = self.remove_members(cx, silent);
-        let is_downgraded = gone.iter().all(ClassicMember::has_departed);
-        self.after_removal(
-            cx,
-            RebalanceCause::of(
-                if is_downgraded { RebalanceReason::Downgraded } else { RebalanceReason::SessionTimedOut },
-                &gone,
-            ),
-        );
+        self.after_removal(cx, RebalanceCause::of(RebalanceReason::SessionTimedOut, &gone));
         match self.phase {
             ClassicPhase::Preparing { deadline, initial } if deadline <= now => self.close_at_deadline(cx, initial),
             ClassicPhase::Completing { deadline } | ClassicPhase::Stable { deadline: Some(deadline) }

@@ -79,11 +79,12 @@ impl ClassicGroup {
     }
 
     /// Completes loading after all records have been applied: starts the members' sessions, and
-    /// starts a rebalance if the group exceeds the current maximum size.
+    /// starts a rebalance after a downgrade, or if the group exceeds the current maximum size.
     pub(crate) fn loaded(&mut self, cx: &mut Cx<'_>) {
         for member in self.members.iter_mut() {
             member.start_session(cx.now.tick);
         }
+        self.remove_departed(cx);
         if self.members.len() > cx.config.max_size {
             let cause = RebalanceCause::of(RebalanceReason::TooLarge, self.members.iter());
             self.rebalance(cx, cause);

@@ -533,6 +533,9 @@ impl GroupStm {
         for record in records {
             self.replay(now, record, effects);
         }
+        for record in records.iter().filter(|record| matches!(record, GroupRecord::Group { value: Some(_), .. })) {
+            self.with_group(now, record.group(), effects, |group, cx| group.appended(cx));
+        }
         self.rearm_all(records);
     }
 

@@ -228,7 +228,8 @@ impl World {
     fn reload(&mut self) {
         self.stm = self.load(&self.log);
         std::mem::take(&mut self.parked).into_values().for_each(|at| self.clients[at].next = Next::Join);
-        // A classic group stores the removal of a member only with its next assignment, as in Kafka.
+        // As in Kafka, a classic group stores a removal only with the next assignment or when it
+        // becomes empty, so a reload can restore the member.
         let members = self.stm.describe("g").members;
         for client in self.clients.iter_mut().filter(|client| members.iter().any(|it| it.member_id == client.id)) {
             client.is_removed = false;

@@ -116,7 +116,8 @@ impl ClassicGroup {
     /// that member, which has neither a subscription nor an assignment. Writes no record.
     pub(crate) fn remove_departed(&mut self, cx: &mut Cx<'_>) {
         let departed = self.members.ids(ClassicMember::has_departed);
-        // A downgrade stores at least one other member. Without one, the timer empties the group.
+        // Removing the last member would write a record, so the timer handles that case. A
+        // downgrade always stores another member.
         if !departed.is_empty() && departed.len() < self.members.len() {
             let gone = self.remove_members(cx, departed);
             self.rebalance(cx, RebalanceCause::of(RebalanceReason::Downgraded, &gone));

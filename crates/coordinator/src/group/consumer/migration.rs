@@ -94,9 +94,9 @@ impl ConsumerGroup {
     /// Returns whether it did.
     ///
     /// The classic group must rebalance, also because none of its members knows that it leads.
-    /// `departed` is the id of a member that has just been removed. It is stored as a member whose
-    /// session is already over. So the rebalance starts at once, and starts again if another broker
-    /// loads the group before it is complete.
+    /// `departed` is the id of a member that has just been removed. It is stored with a session
+    /// timeout of 0, which marks it for `ClassicGroup::remove_departed`. So the rebalance starts at
+    /// once, and starts again if another broker loads the group before it is complete.
     pub(super) fn downgrade(&mut self, cx: &Cx<'_>, departed: &str) -> bool {
         let policy = cx.config.migration_policy;
         let is_allowed = matches!(policy, MigrationPolicy::Bidirectional | MigrationPolicy::Downgrade)

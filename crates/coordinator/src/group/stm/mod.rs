@@ -528,7 +528,7 @@ impl GroupStm {
     }
 
     /// Applies the records of a decision after they were appended to the log. Adds the answers that
-    /// waited for them to `effects`.
+    /// waited for them to `effects`, and starts the rebalance of a downgrade. Adds no record.
     pub fn appended(&mut self, now: Now, records: &[GroupRecord], effects: &mut GroupEffects) {
         for record in records {
             self.replay(now, record, effects);

@@ -192,6 +192,7 @@ impl World {
         }
         self.log.extend(records.iter().map(GroupRecord::encode));
         self.stm.appended(now, &records, &mut effects);
+        assert!(effects.records.is_empty(), "the runtime stores no record of a replay");
         for (token, answer) in effects.answers {
             match (self.parked.remove(&token.0), answer) {
                 (Some(client), ParkedReply::Join(reply)) => self.joined(client, reply),

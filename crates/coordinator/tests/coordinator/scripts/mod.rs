@@ -6,7 +6,7 @@
 //!
 //! ```text
 //! config delay=MS max-size=N retention=MS          only as the first command, or before a reload
-//!        policy=P memory=BYTES
+//!        policy=P memory=BYTES min-session=MS
 //! events                                            from now on, show the broker's log output
 //! client NAME ...                                   arguments for later joins of this client
 //! stable NAME ...                                   these join and sync silently; NAME gets `for-NAME`
@@ -106,6 +106,7 @@ const KEYS: &[&str] = &[
     "retention",
     "policy",
     "memory",
+    "min-session",
     "topics",
     "regex",
     "assignor",
@@ -226,6 +227,7 @@ impl World {
         config.initial_rebalance_delay_ms = args.number("delay").unwrap_or(config.initial_rebalance_delay_ms);
         config.max_size = args.number("max-size").unwrap_or(config.max_size);
         config.consumer_max_size = config.max_size;
+        config.min_session_timeout_ms = args.number("min-session").unwrap_or(config.min_session_timeout_ms);
         config.group_bytes_max = args.number("memory").unwrap_or(config.group_bytes_max);
         config.migration_policy = match args.pairs.get("policy").copied() {
             Some("upgrade") => MigrationPolicy::Upgrade,

@@ -124,7 +124,8 @@ def _probe(secured: Secured, cases: Cases, client: str) -> list[str]:
         for case, expected in rows:
             # kafka-python drops a response if it reads the end of the connection together with it.
             if client == "kafka-python" and expected in REFUSED_BY_SASL:
-                case.address = links.enter_context(slow_link.to(case.address))
+                split = slow_link.tls_records if "SSL" in case.protocol else slow_link.as_received
+                case.address = links.enter_context(slow_link.to(case.address, split))
         file.write_text(json.dumps([dataclasses.asdict(case) for case, _ in rows]))
         outcomes = json.loads(tools.output(*PROBES[client], file, timeout=180))
     print("".join(f"{case.name}: {outcomes[case.name]}\n" for case, _ in rows) + f"{client} took {time.monotonic() - started:.0f} s")

@@ -13,6 +13,7 @@ import producers  # noqa: E402
 import keystores  # noqa: E402
 import quotas  # noqa: E402
 import secured  # noqa: E402
+from driver import tools  # noqa: E402
 
 CHECKS = {
     "addresses": connections.check_addresses,
@@ -28,5 +29,6 @@ CHECKS = {
 }
 
 if __name__ == "__main__":
+    tools.run(sys.stdout, sys.executable, "-m", "unittest", "test_slow_link", cwd=pathlib.Path(__file__).parent)
     with secured.started("security", secured.parse(), quotas.SETTINGS, audit.SETTINGS) as cluster:
         secured.run_checks(cluster, CHECKS)

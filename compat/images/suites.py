@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import shlex
 import shutil
 import typing
 
@@ -62,17 +63,26 @@ def prepare_aarch64(out: typing.TextIO) -> None:
     tools.run(out, *XTASK, "--arch", "arm64", cwd=tools.ROOT, timeout=3600)
 
 
+def _emulated_program() -> pathlib.Path:
+    """Writes a script that stands for the program for arm64, which the driver also runs outside a broker's start."""
+    folder = tools.TARGET / "image" / "arm64"
+    # qemu resolves absolute links on this machine, so the loader is named by its real path.
+    libraries = folder / "layers/system/usr/lib/aarch64-linux-gnu"
+    loader = [libraries / "ld-linux-aarch64.so.1", "--library-path", libraries]
+    words = ["qemu-aarch64", *loader, folder / "layers/broker/usr/bin/ailurus"]
+    script = folder / "emulated"
+    script.write_text(f'#!/bin/sh\nexec {shlex.join(map(str, words))} "$@"\n')
+    script.chmod(0o755)
+    return script
+
+
 @suite("aarch64", "the program and the images are built for aarch64; a broker restarts under qemu-user", prepare_aarch64)
 def aarch64(options: Options, out: typing.TextIO) -> None:
     """Runs the program and the libraries of the image for arm64 under qemu-user.
 
     A start is ended by SIGKILL or SIGTERM, and each later start must have all records.
     """
-    layers = tools.TARGET / "image" / "arm64" / "layers"
-    broker = brokers.Ailurus(layers / "broker/usr/bin/ailurus", cluster.Wish("aarch64", options.settings), options.shards, out)
-    # qemu resolves absolute links on this machine, so the loader is named by its real path.
-    libraries = layers / "system/usr/lib/aarch64-linux-gnu"
-    broker.prefix = ["qemu-aarch64", str(libraries / "ld-linux-aarch64.so.1"), "--library-path", str(libraries)]
+    broker = brokers.Ailurus(_emulated_program(), cluster.Wish("aarch64", options.settings), options.shards, out)
     kcat, file = ["kcat", "-b", broker.address, "-t", "smoke", "-p", "0"], broker.folder / "records"
     written: list[str] = []
     for codec, end in (("zstd", broker.kill), ("lz4", broker.stop), ("gzip", broker.stop)):
@@ -83,7 +93,7 @@ def aarch64(options: Options, out: typing.TextIO) -> None:
             file.write_text("\n".join(records) + "\n")
             tools.run(out, *kcat, "-P", "-z", codec, "-l", file)
             written += records
-            own = [*broker.prefix, broker.program, "consume", "smoke", "--exit-at-end", "--bootstrap", broker.address]
+            own = [broker.program, "consume", "smoke", "--exit-at-end", "--bootstrap", broker.address]
             for reader in ([*kcat, "-C", "-e", "-X", "check.crcs=true"], own):
                 if tools.output(*reader).splitlines() != written:
                     raise tools.Failed(f"{reader[0]} did not read the {len(written)} records that were written")

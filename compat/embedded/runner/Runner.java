@@ -27,10 +27,12 @@ import org.junit.platform.launcher.core.LauncherFactory;
  * The name of a test is {@code Class.method}, followed by {@code (arguments)} if it has any. The
  * property {@code runner.only} is a regular expression for the methods to run. The property {@code
  * runner.skip} names a file whose lines have a regular expression for names, a tab and a reason.
+ * If {@code ailurus.brokers} is above one, a name followed by {@code " with more brokers"} matches too.
  */
 public class Runner implements ExecutionCondition {
     static final Pattern ONLY = Pattern.compile(System.getProperty("runner.only"));
     static final String NOT_SELECTED = "not selected";
+    static final String SUFFIX = Integer.getInteger("ailurus.brokers") > 1 ? " with more brokers" : "";
     static String testClass;
 
     public static void main(String[] args) throws IOException {
@@ -61,7 +63,8 @@ public class Runner implements ExecutionCondition {
         String method = context.getRequiredTestMethod().getName();
         if (!ONLY.matcher(method).matches()) return ConditionEvaluationResult.disabled(NOT_SELECTED);
         String name = name(method, context.getDisplayName());
-        return skipped().stream().map(line -> line.split("\t")).filter(rule -> name.matches(rule[0])).findFirst()
+        return skipped().stream().map(line -> line.split("\t"))
+            .filter(rule -> name.matches(rule[0]) || (name + SUFFIX).matches(rule[0])).findFirst()
             .map(rule -> ConditionEvaluationResult.disabled(rule[1]))
             .orElse(ConditionEvaluationResult.enabled("selected"));
     }

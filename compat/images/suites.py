@@ -64,7 +64,7 @@ def prepare_aarch64(out: typing.TextIO) -> None:
 
 
 def _emulated_program() -> pathlib.Path:
-    """Writes a script that stands for the program for arm64, which the driver also runs outside a broker's start."""
+    """Writes a script that runs the arm64 program under qemu. The driver uses it for every call of the program."""
     folder = tools.TARGET / "image" / "arm64"
     # qemu resolves absolute links on this machine, so the loader is named by its real path.
     libraries = folder / "layers/system/usr/lib/aarch64-linux-gnu"

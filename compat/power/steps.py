@@ -13,7 +13,7 @@ from driver import checks, observe, tiering, tools, wire
 from driver.options import Options
 from tiered import ledger
 
-from . import clients, controls, flushes, sites
+from . import clients, controls, flushes, sites, starts
 from .sites import Setup, Site
 from .volumes import Cut
 
@@ -24,7 +24,7 @@ STEPS_MIN, DELAY_SECONDS_MAX = 5, 2
 #: Producers of the tiered topic, with short and with long transactions. See `ledger.WRITERS`.
 WRITERS = {"none": 1, "lz4": 3}
 #: The steps that are not setups.
-OTHER_STEPS = {"controls": controls.run, "flushes": flushes.run}
+OTHER_STEPS = {"controls": controls.run, "flushes": flushes.run, "starts": starts.run}
 
 
 def main(options: Options) -> None:

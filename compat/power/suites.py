@@ -13,7 +13,7 @@ from driver.suites import SUITE_SECONDS
 
 from .sites import SETUPS
 
-SHORT = ["controls", "flushes", "ext4-direct-1", "xfs-buffered-3"]
+SHORT = ["controls", "flushes", "starts", "ext4-direct-1", "xfs-buffered-3"]
 #: A setup mostly waits for mounts, elections and its paced clients.
 STEPS_AT_ONCE = 3
 #: The mounts, and with them the loop devices, end with their step or with `compat/run`.
@@ -31,7 +31,7 @@ def power(options: Options, out: typing.TextIO) -> None:
     tools.run(out, sys.executable, "-m", "unittest", "power.test_promises", cwd=tools.COMPAT)
     options = dataclasses.replace(options.with_rounds(4, 8), seed=options.draw_seed())
     print(f"result: seed {options.seed}", file=out, flush=True)
-    names = options.select(["controls", "flushes", *SETUPS]) if options.full or options.only else SHORT
+    names = options.select(["controls", "flushes", "starts", *SETUPS]) if options.full or options.only else SHORT
 
     def failure_of(name: str) -> str | None:
         step = dataclasses.replace(options, only=[name])

@@ -107,7 +107,7 @@ class Rack:
         for hole in ranges:
             tools.output("fallocate", "--punch-hole", "--offset", hole.start, "--length", len(hole), self.volumes[number].image)
         filler = self._carrier.folder / "filler"
-        _take_all_space(filler)
+        take_all_space(filler)
         try:
             yield
         finally:
@@ -124,7 +124,7 @@ class Rack:
             volume.mount()
 
 
-def _take_all_space(path: pathlib.Path) -> None:
+def take_all_space(path: pathlib.Path) -> None:
     with path.open("wb") as file:
         size_bytes, step_bytes = 0, VOLUME_BYTES
         while step_bytes > 0:

@@ -21,7 +21,7 @@ def as_received(source: socket.socket) -> typing.Iterator[bytes]:
 
 
 def tls_records(source: socket.socket) -> typing.Iterator[bytes]:
-    """Yields each TLS record. TLS ends with a record, which one read may return with the last response."""
+    """Yields one TLS record at a time, so that the closing record is not sent together with the last response."""
     with source.makefile("rb") as stream:
         while header := stream.read(HEADER_BYTES):
             yield header + stream.read(int.from_bytes(header[-2:], "big"))

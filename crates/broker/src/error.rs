@@ -31,6 +31,23 @@ impl StartError {
         StartError::new(rt::Fatal::Config, sentence)
     }
 
+    /// Creates the error for a folder or a store that a setting names, and that cannot be opened.
+    /// A fault of the machine is not a wrong setting, because a later start can succeed.
+    pub(crate) fn unusable(cause: io::ErrorKind, sentence: impl fmt::Display) -> Self {
+        let fatal = match cause {
+            io::ErrorKind::AlreadyExists
+            | io::ErrorKind::InvalidFilename
+            | io::ErrorKind::InvalidInput
+            | io::ErrorKind::IsADirectory
+            | io::ErrorKind::NotADirectory
+            | io::ErrorKind::NotFound
+            | io::ErrorKind::PermissionDenied => rt::Fatal::Config,
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => rt::Fatal::DiskFull,
+            _ => rt::Fatal::System,
+        };
+        StartError::new(fatal, sentence)
+    }
+
     /// Adds advice for the operator.
     pub fn hint(mut self, hint: impl fmt::Display) -> Self {
         self.hint = Some(hint.to_string());

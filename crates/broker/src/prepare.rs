@@ -73,7 +73,9 @@ pub fn prepare(options: &BrokerOptions, rescue: Rescue) -> rt::BorrowingFuture<'
         let spans = SpanExport::prepare(config)?;
         let cluster_ip = peering.listen.ip();
         let files = ailurus_kafka::audit::files::check(config).await;
-        files.map_err(|error| StartError::settings(format!("audit.file.dir cannot be written: {}", plain(&error))))?;
+        files.map_err(|error| {
+            StartError::unusable(error.kind(), format!("audit.file.dir cannot be written: {}", plain(&error)))
+        })?;
         let tiering = store::open(config).await?;
         let table_store = store::open_for_tables(config).await?;
         let data_dir = data_dir::create(config).await?;

@@ -1,5 +1,7 @@
 //! Opens the object stores that `remote.storage.url` and `iceberg.storage.url` name.
 
+use std::io;
+
 use ailurus_cluster::store::StoreOpener;
 #[cfg(feature = "objects")]
 use ailurus_objects::{check_url, open as open_client};
@@ -35,16 +37,16 @@ pub(crate) async fn open(config: &BrokerConfig) -> Result<Option<StoreOpener>, S
     if let Some(warning) = check(config).await? {
         tracing::warn!("{warning}");
     }
-    match config.remote_storage_url.clone() {
-        Some(url) => open_url(url, config.remote_storage_memory_bytes.unsigned_abs()).await.map(Some).map_err(refused),
-        None => Ok(None),
-    }
+    let Some(url) = config.remote_storage_url.clone() else { return Ok(None) };
+    let opener = open_url(url, config.remote_storage_memory_bytes.unsigned_abs()).await;
+    opener.map(Some).map_err(|error| StartError::unusable(error.kind(), format!("remote.storage.url: {error}")))
 }
 
 /// Returns the store for tables, if there is one. It is not contacted either.
 pub(crate) async fn open_for_tables(config: &BrokerConfig) -> Result<Option<ObjectStore>, StartError> {
     let Some(url) = config.iceberg_storage_url.clone() else { return Ok(None) };
-    ailurus_rt::run_blocking(move || open_client(&url)).await.map(Some).map_err(refused_for_tables)
+    let store = ailurus_rt::run_blocking(move || open_client(&url)).await;
+    store.map(Some).map_err(|error| StartError::unusable(error.kind(), format!("iceberg.storage.url: {error}")))
 }
 
 /// Checks that the URL is valid, and that readers find the files whose names begin with it.
@@ -65,7 +67,7 @@ fn refused(reason: String) -> StartError {
 }
 
 #[cfg(feature = "objects")]
-async fn open_url(url: String, memory_bytes: u64) -> Result<StoreOpener, String> {
+async fn open_url(url: String, memory_bytes: u64) -> io::Result<StoreOpener> {
     let store = ailurus_rt::run_blocking(move || open_client(&url)).await?;
     Ok(ailurus_tiering::opener(ailurus_tiering::TieringOptions::new(store, memory_bytes)))
 }
@@ -79,11 +81,11 @@ fn check_url(_: &str) -> Result<Option<String>, String> {
 }
 
 #[cfg(not(feature = "objects"))]
-fn open_client(_: &str) -> Result<ObjectStore, String> {
-    Err(NO_CLIENT.to_owned())
+fn open_client(_: &str) -> io::Result<ObjectStore> {
+    Err(io::Error::new(io::ErrorKind::InvalidInput, NO_CLIENT))
 }
 
 #[cfg(not(feature = "objects"))]
-async fn open_url(_: String, _: u64) -> Result<StoreOpener, String> {
-    Err(NO_CLIENT.to_owned())
+async fn open_url(_: String, _: u64) -> io::Result<StoreOpener> {
+    Err(io::Error::new(io::ErrorKind::InvalidInput, NO_CLIENT))
 }

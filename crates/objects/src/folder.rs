@@ -46,8 +46,9 @@ pub(crate) struct FolderStore {
 }
 
 impl FolderStore {
-    pub(crate) fn open(root: PathBuf) -> Result<FolderStore, String> {
-        create_durably(&root).map_err(|error| format!("cannot create {}: {error}", root.display()))?;
+    pub(crate) fn open(root: PathBuf) -> io::Result<FolderStore> {
+        create_durably(&root)
+            .map_err(|error| io::Error::new(error.kind(), format!("cannot create {}: {error}", root.display())))?;
         Ok(FolderStore { root, walks: Mutex::default() })
     }
 
@@ -216,7 +217,7 @@ fn unless<T>(expected: &[ErrorKind], result: io::Result<T>) -> io::Result<Option
 
 fn create_durably(directory: &Path) -> io::Result<()> {
     let missing = directory.ancestors().take_while(|ancestor| !ancestor.is_dir()).count();
-    fs::create_dir_all(directory)?;
+    ailurus_rt::fs::create_dir_all_blocking(directory)?;
     directory.ancestors().skip(1).take(missing).try_for_each(flush_directory)
 }
 

@@ -45,6 +45,7 @@ mod names;
 mod tests;
 mod worker;
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -81,8 +82,9 @@ fn check_with(url: &str, variables: &[(String, String)]) -> Result<Option<String
 /// The client's thread ends when the last handle is dropped.
 ///
 /// # Errors
-/// The URL or the credentials are malformed, or the folder or the thread cannot be created.
-pub fn open(url: &str) -> Result<ObjectStore, String> {
+/// The kind is `InvalidInput` if the URL or the credentials are malformed. If the folder or the
+/// thread cannot be created, it is the operating system's.
+pub fn open(url: &str) -> io::Result<ObjectStore> {
     StoreInspector::open(url).map(|inspector| inspector.store())
 }
 
@@ -94,19 +96,21 @@ impl StoreInspector {
     ///
     /// # Errors
     /// As [`open`].
-    pub fn open(url: &str) -> Result<StoreInspector, String> {
+    pub fn open(url: &str) -> io::Result<StoreInspector> {
         StoreInspector::open_with(url, &variables(), SILENCE_MAX)
     }
 
-    fn open_with(url: &str, variables: &[(String, String)], silence_max: Duration) -> Result<StoreInspector, String> {
+    fn open_with(url: &str, variables: &[(String, String)], silence_max: Duration) -> io::Result<StoreInspector> {
         let link = Arc::new(StoreLink::new(silence_max));
-        let target = match StoreLocation::parse(url)? {
+        let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidInput, reason);
+        let target = match StoreLocation::parse(url).map_err(invalid)? {
             StoreLocation::Folder(root) => StoreTarget::Folder(Arc::new(FolderStore::open(root)?)),
             StoreLocation::Bucket(bucket) => {
-                StoreTarget::Cloud(Box::new(CloudStore::open(bucket, variables, link.clone())?))
+                StoreTarget::Cloud(Box::new(CloudStore::open(bucket, variables, link.clone()).map_err(invalid)?))
             }
         };
-        let worker = StoreWorker::start(target, link).map_err(|error| format!("cannot start a thread: {error}"))?;
+        let worker = StoreWorker::start(target, link)
+            .map_err(|error| io::Error::new(error.kind(), format!("cannot start a thread: {error}")))?;
         Ok(StoreInspector(Arc::new(worker)))
     }
 

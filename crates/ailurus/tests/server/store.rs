@@ -15,6 +15,19 @@ fn an_option_without_effect_stops_only_a_new_broker() {
     assert!(std::fs::read_to_string(log).unwrap().contains("sse_kms_key_id has no effect"));
 }
 
+/// The suite `power` has the other case, a file system that has failed or is full.
+#[test]
+fn a_url_that_cannot_name_a_folder_is_a_wrong_setting() {
+    let (dir, file) = (fresh("file-as-store"), fresh("file-as-store").with_extension("txt"));
+    std::fs::write(&file, "").unwrap();
+    for setting in ["remote.storage.url", "iceberg.storage.url"] {
+        for path in [file.clone(), file.join("below"), dir.join("x".repeat(300))] {
+            let (code, said) = failed_start(&dir, &["--set", &format!("{setting}=file://{}", path.display())]);
+            assert!(code == 64 && said.contains(&format!("{setting}: cannot create")), "{code}: {said}");
+        }
+    }
+}
+
 #[test]
 fn a_stop_names_the_records_that_are_not_uploaded() {
     let (dir, log) = (fresh("stop-uploads"), fresh("stop-uploads-log").with_extension("log"));

@@ -64,7 +64,10 @@ impl MockServer {
 }
 
 fn open_with(url: &str, variables: &[(String, String)]) -> Result<ObjectStore, String> {
-    StoreInspector::open_with(url, variables, SILENCE_MAX).map(|inspector| inspector.store())
+    StoreInspector::open_with(url, variables, SILENCE_MAX).map(|inspector| inspector.store()).map_err(|error| {
+        assert_eq!(error.kind(), std::io::ErrorKind::InvalidInput);
+        error.to_string()
+    })
 }
 
 pub(super) fn credentials() -> Vec<(String, String)> {

@@ -61,12 +61,25 @@ macro_rules! on_machine {
 /// Returns the error of the operating system.
 pub async fn create_dir_all(path: &Path) -> io::Result<()> {
     let path = path.to_path_buf();
-    #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
     let real = {
         let path = path.clone();
-        move || std::fs::create_dir_all(path)
+        move || create_dir_all_blocking(&path)
     };
     on_machine!(machine => machine.name_op(|disk| disk.create_dir_all(&path)).await, real)
+}
+
+/// Like [`create_dir_all`], for a thread that may block. It always uses the real file system.
+///
+/// # Errors
+/// Returns the error of the operating system.
+#[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
+pub fn create_dir_all_blocking(path: &Path) -> io::Result<()> {
+    // If the name exists and cannot be examined, as on a failed disk, the standard library reports
+    // only that it exists.
+    std::fs::create_dir_all(path).map_err(|error| match (error.kind(), std::fs::metadata(path)) {
+        (io::ErrorKind::AlreadyExists, Err(cause)) if cause.kind() != io::ErrorKind::NotFound => cause,
+        _ => error,
+    })
 }
 
 /// Removes a directory and all of its contents; see [`remove_file`].

@@ -11,7 +11,7 @@ pub(super) async fn test(url: &str, timeout: Duration) -> Result<String, String>
     if let Some(ignored) = ailurus_objects::check_url(url).map_err(refused)? {
         return Err(refused(ignored));
     }
-    let store = ailurus_objects::open(url).map_err(refused)?.read_only();
+    let store = ailurus_objects::open(url).map_err(|error| refused(error.to_string()))?.read_only();
     let place = url.split('?').next().unwrap_or(url);
     match rt::timeout(timeout, read_manifest(&store)).await {
         Ok(Ok(true)) => Ok(format!("{place}: a manifest was listed and read; nothing was written")),

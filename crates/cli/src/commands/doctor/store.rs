@@ -72,7 +72,7 @@ pub(super) async fn test(url: &str, timeout: Duration) -> Result<UsableStore, St
     if let Some(ignored) = ailurus_objects::check_url(url).map_err(refused)? {
         return Err(refused(ignored));
     }
-    let inspector = StoreInspector::open(url).map_err(refused)?;
+    let inspector = StoreInspector::open(url).map_err(|error| refused(error.to_string()))?;
     let (store, place) = (inspector.store(), url.split('?').next().unwrap_or(url));
     let folder = format!("doctor/{:032x}", rt::random_u128());
     let name = format!("{folder}/test");

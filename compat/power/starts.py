@@ -1,4 +1,4 @@
-"""A broker starts while a setting names a folder on a failed or a full file system."""
+"""A broker starts while a setting names a folder on a failed, full or read-only file system."""
 
 import errno
 import itertools
@@ -6,7 +6,7 @@ import pathlib
 import shutil
 import sys
 
-from driver import brokers, cluster
+from driver import brokers, cluster, tools
 from driver.checks import require, require_equal
 from driver.options import Options
 
@@ -32,6 +32,9 @@ def run(options: Options) -> str:
         _fill(rack.volumes[0].folder)
         for setting in SETTINGS:
             _require_failure(options, setting, missing, sites.DISK_FULL, "no space left")
+        tools.output("mount", "-o", "remount,ro", rack.volumes[0].folder)
+        for setting in SETTINGS:
+            _require_failure(options, setting, missing, sites.ACCESS_REFUSED, "readwritepaths=")
     return f"for {len(SETTINGS)} settings, the exit code and the message name the fault of the file system"
 
 
@@ -53,6 +56,6 @@ def _require_failure(options: Options, setting: str, folder: pathlib.Path, code:
     broker.start()
     assert broker.child is not None
     require_equal(f"the exit code with {setting} at {folder}", broker.child.wait(brokers.READY_SECONDS), code)
-    message = broker.log.read_text().splitlines()[-1]
+    message = broker.log.read_text().partition("error: ")[2]
     require(setting in message and cause in message.lower(), f"the message lacks {setting} or `{cause}`: {message}")
     shutil.rmtree(broker.folder)

@@ -34,18 +34,19 @@ impl StartError {
     /// Creates the error for a folder or a store that a setting names, and that cannot be opened.
     /// A fault of the machine is not a wrong setting, because a later start can succeed.
     pub(crate) fn unusable(cause: io::ErrorKind, sentence: impl fmt::Display) -> Self {
-        let fatal = match cause {
+        match cause {
             io::ErrorKind::AlreadyExists
             | io::ErrorKind::InvalidFilename
             | io::ErrorKind::InvalidInput
             | io::ErrorKind::IsADirectory
             | io::ErrorKind::NotADirectory
             | io::ErrorKind::NotFound
-            | io::ErrorKind::PermissionDenied => rt::Fatal::Config,
-            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => rt::Fatal::DiskFull,
-            _ => rt::Fatal::System,
-        };
-        StartError::new(fatal, sentence)
+            | io::ErrorKind::PermissionDenied => StartError::settings(sentence),
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => StartError::new(rt::Fatal::DiskFull, sentence),
+            io::ErrorKind::ReadOnlyFilesystem => StartError::new(rt::Fatal::System, sentence)
+                .hint("mount the file system with write access; under systemd, add the folder to ReadWritePaths="),
+            _ => StartError::new(rt::Fatal::System, sentence),
+        }
     }
 
     /// Adds advice for the operator.

@@ -83,7 +83,7 @@ fn check_with(url: &str, variables: &[(String, String)]) -> Result<Option<String
 ///
 /// # Errors
 /// The kind is `InvalidInput` if the URL or the credentials are malformed. If the folder or the
-/// thread cannot be created, it is the operating system's.
+/// thread cannot be created, the kind is that of the operating system's error.
 pub fn open(url: &str) -> io::Result<ObjectStore> {
     StoreInspector::open(url).map(|inspector| inspector.store())
 }

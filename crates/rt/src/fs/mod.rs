@@ -75,7 +75,7 @@ pub async fn create_dir_all(path: &Path) -> io::Result<()> {
 #[allow(clippy::disallowed_methods, reason = "rt implements the effects")]
 pub fn create_dir_all_blocking(path: &Path) -> io::Result<()> {
     // If the name exists and cannot be examined, as on a failed disk, the standard library reports
-    // only that it exists.
+    // `AlreadyExists` and hides the cause.
     std::fs::create_dir_all(path).map_err(|error| match (error.kind(), std::fs::metadata(path)) {
         (io::ErrorKind::AlreadyExists, Err(cause)) if cause.kind() != io::ErrorKind::NotFound => cause,
         _ => error,

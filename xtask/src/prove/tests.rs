@@ -91,7 +91,7 @@ fn a_run_continues_with_the_parts_that_have_not_passed() {
     repository.write("10-20", "exit 3");
     repository.check("", "0-10 10-20 20-30 short", Some("code: long"));
     assert!(repository.read(page::FILE).contains("| long | three parts | FAILED | "));
-    assert!(repository.read(record::FILE).contains("\texit code 3\n"));
+    assert!(repository.read(record::FILE).contains("\texit code 3: done 10-20\n"));
 
     repository.write("10-20", "");
     repository.check("", "10-20", None);
@@ -193,6 +193,22 @@ fn summaries_have_the_results_of_each_kind_of_test() {
         ),
     ] {
         assert_eq!(output::judge(Some(0), output), summary.map(str::to_owned).map_err(str::to_owned));
+    }
+}
+
+#[test]
+fn the_reason_of_a_failure_has_its_cause() {
+    let suites = "a failed, 9 s: python ended with 1\n  | 1\n  | 2\n  | 3\n  | Traceback:\n  |   File x\n  | \n\
+                  \x20 | Failed: see /tmp/a.log\n  all of it: /tmp/a.log\nb ok, 7 s\nc failed, 0 s: no npm\n\n\
+                  1 passed, 2 failed\n";
+    let long = "é".repeat(2000);
+    for (output, cause) in [
+        (suites, "a failed, 9 s: python ended with 1; 2; 3; Traceback:; Failed: see a.log; c failed, 0 s: no npm"),
+        ("test a ... FAILED\ntest b ... ok\ntest c ... FAILED\nerror\n", "test a ... FAILED; test c ... FAILED"),
+        ("seed 6\nseed 7: 1/2 of `/tmp/a` is lost\n\n", "seed 7: 1/2 of `a` is lost"),
+        (&long, &"é".repeat(1500)),
+    ] {
+        assert_eq!(output::judge(Some(1), output), Err(format!("exit code 1: {cause}")));
     }
 }
 

@@ -18,6 +18,11 @@ def lost_coordinator(options: Options, out: typing.TextIO) -> None:
     options.call(out, "interop.coordinators:main", python=tools.python(out), timeout=SUITE_SECONDS)
 
 
+@suite("stranded-consumer", "a consumer of librdkafka continues after its leader has moved away and back (Linux)", tools.python)
+def stranded_consumer(options: Options, out: typing.TextIO) -> None:
+    options.call(out, "interop.stranded:main", python=tools.python(out), timeout=SUITE_SECONDS)
+
+
 @suite("replica-tools", "Kafka's tools compare replicas, and generate, execute and verify a plan with shard.direct", prepare_tools)
 def replica_tools(options: Options, out: typing.TextIO) -> None:
     options.call(out, "interop.replicas:main", python=tools.python(out), timeout=SUITE_SECONDS)

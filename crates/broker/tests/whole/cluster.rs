@@ -9,6 +9,7 @@ use ailurus_rt as rt;
 use ailurus_wire::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
+use ailurus_wire::api_versions::ApiVersionsRequest;
 use ailurus_wire::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use ailurus_wire::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::describe_cluster::DescribeClusterRequest;
@@ -253,6 +254,42 @@ fn a_consumer_reads_from_the_follower_in_its_rack_while_that_is_in_sync() {
         trio.cut(3, &[1, 2]);
         assert_eq!(fetch_in("r3", 3, 1).await.error_code, NOT_LEADER);
         assert!(has_records(fetch_in("r3", 1, 0).await));
+    });
+}
+
+/// Returns the answer of `broker` to a consumer with this software that knows the leader `epoch`.
+async fn fetch_as(software: &str, broker: i32, version: i16, epoch: i32) -> PartitionData {
+    let client = Client::new(ClientConfig { bootstrap: vec![format!("b{broker}:{PORT}")], ..ClientConfig::default() });
+    let (client_software_name, client_software_version) = (software.into(), "2.12.1".into());
+    let names = ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
+    assert_eq!(client.call_in(Target::Any, 3..=3, &names).await.unwrap().error_code, ErrorCode::None);
+    let mut request = FetchRequest { max_wait_ms: 0, ..fetch(&[(0, 0)], 1) };
+    request.topics[0].topic_id = call(broker, 12, &metadata(&["t"])).await.topics[0].topic_id;
+    request.topics[0].partitions[0].current_leader_epoch = epoch;
+    client.call_in(Target::Any, version..=version, &request).await.unwrap().responses.remove(0).partitions.remove(0)
+}
+
+#[test]
+fn a_consumer_of_librdkafka_that_knows_the_leader_but_asks_another_broker_is_sent_to_it() {
+    on_three(&[], async |trio| {
+        let answer = async |software, broker, version, epoch| {
+            let data = fetch_as(software, broker, version, epoch).await;
+            (data.error_code, data.preferred_read_replica)
+        };
+        create("t", &[1, 2]).await;
+        let epoch = described(1, "t").await.leader_epoch;
+        for (broker, version) in [(2, 11), (2, 16), (3, 11), (3, 16)] {
+            for (known, preferred) in [(epoch, 1), (-1, 1), (epoch - 1, -1), (epoch + 1, -1)] {
+                assert_eq!(answer("librdkafka", broker, version, known).await, (NOT_LEADER, preferred), "{known}");
+            }
+            assert_eq!(answer("kgo", broker, version, epoch).await, (NOT_LEADER, -1));
+        }
+        assert_eq!(answer("librdkafka", 2, 10, epoch).await, (NOT_LEADER, -1));
+        assert_eq!(answer("librdkafka", 1, 16, epoch).await, (ErrorCode::None, -1));
+        assert_eq!(fetch_as("librdkafka", 2, 16, epoch - 1).await.current_leader.leader_id, 1);
+        trio.cut(1, &[2, 3]);
+        rt::sleep(FAILOVER).await;
+        assert_eq!(answer("librdkafka", 2, 16, epoch).await, (NOT_LEADER, -1), "no broker leads");
     });
 }
 

@@ -24,6 +24,7 @@
 pub(crate) mod calls;
 mod item;
 pub(crate) mod lasting;
+mod leader_hint;
 pub(crate) mod owner;
 mod plan;
 pub(crate) mod session;
@@ -41,8 +42,8 @@ use ailurus_cluster::shard::locality::Locality;
 use ailurus_model::{ShardId, TopicIdPartition};
 use ailurus_rt::{self as rt, Foreign, Instant, Permit};
 use ailurus_wire::fetch::{
-    AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
-    NodeEndpoint, PartitionData,
+    AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchableTopicResponse, NodeEndpoint,
+    PartitionData,
 };
 use ailurus_wire::{ErrorCode, Records, Str, TopicId};
 
@@ -54,6 +55,7 @@ use crate::slow::stage::Stage;
 use calls::{OwnerCall, first_ends_the_others};
 use item::{FetchItem, OwnedPartitions};
 use lasting::FetchPart;
+use leader_hint::name_leader;
 use owner::{Advice, KEPT_PER_PARTITION, OwnerFetch, OwnerRead, PartitionRead};
 use plan::{TopicFinder, is_denial, plan};
 use session::{Fetchable, PartitionFetch, PartitionKey, SessionRequest, TopicKey};
@@ -68,9 +70,6 @@ pub const READ_COMMITTED: i8 = 1;
 /// The replica id with which `kafka-replica-verification` reads leaders and followers. As in Kafka,
 /// it needs the rights of a consumer.
 const DEBUGGING_CONSUMER_ID: i32 = -2;
-
-/// The first version whose responses name leaders with their addresses (KIP-951).
-const HINTS_VERSION_MIN: i16 = 16;
 
 /// Maximum wait of a fetch if there is no memory left for waiting fetches. It is long enough that
 /// the client does not send requests without pause.
@@ -482,11 +481,8 @@ fn respond(
         }
         if !fetchable.incremental || news || has_records || read.advice.is_some() || read.error.is_error() {
             let mut data = partition_data(shard, item, read, read_committed);
-            if data.error_code == ErrorCode::NotLeaderOrFollower
-                && request.version() >= HINTS_VERSION_MIN
-                && let Some(leader) = redirects.add(item.target.ok().and_then(|target| shard.brokers().leader(target)))
-            {
-                data.current_leader = LeaderIdAndEpoch { leader_id: leader.node, leader_epoch: leader.epoch };
+            if data.error_code == ErrorCode::NotLeaderOrFollower {
+                name_leader(request, item, &mut redirects, &mut data);
             }
             push(&mut response, key, data, if fetchable.incremental { &[] } else { &items[place + 1..] });
         }

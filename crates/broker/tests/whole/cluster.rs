@@ -257,8 +257,9 @@ fn a_consumer_reads_from_the_follower_in_its_rack_while_that_is_in_sync() {
     });
 }
 
-/// Returns the answer of `broker` to a consumer with this software that knows the leader `epoch`.
-async fn fetch_as(software: &str, broker: i32, version: i16, epoch: i32) -> PartitionData {
+/// Returns the answers of `broker` to two fetches of a consumer that has this software and knows
+/// the leader `epoch`.
+async fn fetch_twice_as(software: &str, broker: i32, version: i16, epoch: i32) -> [PartitionData; 2] {
     let client = Client::new(ClientConfig { bootstrap: vec![format!("b{broker}:{PORT}")], ..ClientConfig::default() });
     let (client_software_name, client_software_version) = (software.into(), "2.12.1".into());
     let names = ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
@@ -266,30 +267,35 @@ async fn fetch_as(software: &str, broker: i32, version: i16, epoch: i32) -> Part
     let mut request = FetchRequest { max_wait_ms: 0, ..fetch(&[(0, 0)], 1) };
     request.topics[0].topic_id = call(broker, 12, &metadata(&["t"])).await.topics[0].topic_id;
     request.topics[0].partitions[0].current_leader_epoch = epoch;
-    client.call_in(Target::Any, version..=version, &request).await.unwrap().responses.remove(0).partitions.remove(0)
+    let ask = async || {
+        let mut response = client.call_in(Target::Any, version..=version, &request).await.unwrap();
+        response.responses.remove(0).partitions.remove(0)
+    };
+    [ask().await, ask().await]
 }
 
 #[test]
 fn a_consumer_of_librdkafka_that_knows_the_leader_but_asks_another_broker_is_sent_to_it() {
     on_three(&[], async |trio| {
-        let answer = async |software, broker, version, epoch| {
-            let data = fetch_as(software, broker, version, epoch).await;
-            (data.error_code, data.preferred_read_replica)
+        let preferred = async |software, broker, version, epoch| {
+            let answers = fetch_twice_as(software, broker, version, epoch).await;
+            assert!(answers.iter().all(|it| it.error_code == if broker == 1 { ErrorCode::None } else { NOT_LEADER }));
+            answers.map(|it| it.preferred_read_replica)
         };
         create("t", &[1, 2]).await;
         let epoch = described(1, "t").await.leader_epoch;
         for (broker, version) in [(2, 11), (2, 16), (3, 11), (3, 16)] {
-            for (known, preferred) in [(epoch, 1), (-1, 1), (epoch - 1, -1), (epoch + 1, -1)] {
-                assert_eq!(answer("librdkafka", broker, version, known).await, (NOT_LEADER, preferred), "{known}");
+            for (known, expected) in [(epoch, [1, 1]), (-1, [-1, 1]), (epoch - 1, [-1, -1]), (epoch + 1, [-1, -1])] {
+                assert_eq!(preferred("librdkafka", broker, version, known).await, expected, "epoch {known}");
             }
-            assert_eq!(answer("kgo", broker, version, epoch).await, (NOT_LEADER, -1));
+            assert_eq!(preferred("kgo", broker, version, epoch).await, [-1, -1]);
         }
-        assert_eq!(answer("librdkafka", 2, 10, epoch).await, (NOT_LEADER, -1));
-        assert_eq!(answer("librdkafka", 1, 16, epoch).await, (ErrorCode::None, -1));
-        assert_eq!(fetch_as("librdkafka", 2, 16, epoch - 1).await.current_leader.leader_id, 1);
+        assert_eq!(preferred("librdkafka", 2, 10, epoch).await, [-1, -1]);
+        assert_eq!(preferred("librdkafka", 1, 16, epoch).await, [-1, -1]);
+        assert_eq!(fetch_twice_as("librdkafka", 2, 16, epoch - 1).await[0].current_leader.leader_id, 1);
         trio.cut(1, &[2, 3]);
         rt::sleep(FAILOVER).await;
-        assert_eq!(answer("librdkafka", 2, 16, epoch).await, (NOT_LEADER, -1), "no broker leads");
+        assert_eq!(preferred("librdkafka", 2, 16, epoch).await, [-1, -1], "no broker leads");
     });
 }
 

@@ -14,6 +14,7 @@ use crate::audit::pending::PendingAudits;
 use crate::connection::affinity::Affinity;
 use crate::connection::awaited_offsets::{AwaitedOffsets, is_librdkafka};
 use crate::connection::own_producers::OwnProducers;
+use crate::connection::refused_fetches::RefusedFetches;
 use crate::listener::{ClientListener, HttpListener};
 use crate::throttling::throttle::Throttle;
 
@@ -49,6 +50,7 @@ pub struct ClientContext {
     affinity: RefCell<Affinity>,
     awaited_offsets: RefCell<Option<Box<AwaitedOffsets>>>,
     own_producers: OwnProducers,
+    refused_fetches: RefCell<RefusedFetches>,
     throttle: Throttle,
     pending_audits: PendingAudits,
 }
@@ -69,6 +71,7 @@ impl ClientContext {
             affinity: RefCell::default(),
             awaited_offsets: RefCell::default(),
             own_producers: OwnProducers::default(),
+            refused_fetches: RefCell::default(),
             throttle: Throttle::default(),
             pending_audits: PendingAudits::default(),
         }
@@ -186,6 +189,12 @@ impl ClientContext {
     /// Returns whether the client has named librdkafka as its software.
     pub(crate) fn is_librdkafka(&self) -> bool {
         self.software.borrow().as_ref().is_some_and(|(name, version)| is_librdkafka(name, version))
+    }
+
+    /// Borrows the partitions that the client has fetched from the wrong broker. The borrow must not
+    /// be held across an await.
+    pub(crate) fn refused_fetches(&self) -> RefMut<'_, RefusedFetches> {
+        self.refused_fetches.borrow_mut()
     }
 
     /// Borrows the offsets that the client has announced. The borrow must not be held across an

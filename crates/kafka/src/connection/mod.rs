@@ -37,6 +37,7 @@ pub(crate) mod liveness;
 pub(crate) mod moves;
 pub(crate) mod own_producers;
 pub(crate) mod refusals;
+mod refused_fetches;
 pub(crate) mod sweeper;
 
 use std::cell::{Cell, RefCell};

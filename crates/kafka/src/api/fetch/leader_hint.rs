@@ -2,8 +2,8 @@
 //!
 //! If a leader moves away and back, librdkafka can keep the partition at the broker in between. It
 //! takes this broker for a preferred replica, which neither an error nor metadata makes it leave.
-//! A follower of Kafka serves such a consumer. Ours names the leader as the preferred replica,
-//! which also works on a broker without a replica.
+//! A follower of Kafka serves such a consumer. This broker names the leader as the preferred
+//! replica, which also works without a replica here.
 
 use ailurus_wire::fetch::{LeaderIdAndEpoch, PartitionData};
 
@@ -26,16 +26,21 @@ pub(super) fn name_leader(
     redirects: &mut Redirects,
     refusal: &mut PartitionData,
 ) {
-    let leader = item.target.ok().and_then(|target| request.brokers().leader(target));
-    let Some(leader) = leader.filter(|leader| leader.broker != request.cluster().node()) else { return };
+    let Ok(target) = item.target else { return };
+    let Some(leader) = request.brokers().leader(target).filter(|it| it.broker != request.cluster().node()) else {
+        return;
+    };
     if request.version() >= HINTS_VERSION_MIN {
         redirects.add(Some(leader));
         refusal.current_leader = LeaderIdAndEpoch { leader_id: leader.node, leader_epoch: leader.epoch };
     }
-    // A client with an older epoch must act on the error, so that it learns of the leader. Before
-    // version 2.1, librdkafka names no epoch.
-    let may_know_leader = [leader.epoch, -1].contains(&item.wanted.partition_fetch.current_leader_epoch);
-    if may_know_leader && request.version() >= PREFERRED_VERSION_MIN && request.client().is_librdkafka() {
+    // Any other client must act on the error, because only that makes it learn of the leader.
+    let knows_leader = || match item.wanted.partition_fetch.current_leader_epoch {
+        // Before version 2.1, librdkafka names no epoch. It reads the metadata after a refusal.
+        -1 => request.client().refused_fetches().is_repeated(target, leader.epoch),
+        epoch => epoch == leader.epoch,
+    };
+    if request.version() >= PREFERRED_VERSION_MIN && request.client().is_librdkafka() && knows_leader() {
         refusal.preferred_read_replica = leader.node;
     }
 }

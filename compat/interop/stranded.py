@@ -9,6 +9,7 @@ import ctypes
 import multiprocessing
 import os
 import pathlib
+import sys
 from collections.abc import Iterator
 from multiprocessing.connection import Connection
 
@@ -17,11 +18,14 @@ from driver import checks, cluster, observe, tools
 from driver.options import Options
 
 TOPIC = "events"
-#: An empty topic with a partition on each broker. The client asks the broker that it has used last for
-#: metadata, which without these fetches would be the held one.
+#: An empty topic with a partition on each broker. For metadata, the client prefers a broker that it has
+#: used recently, which without these fetches would be only the held one.
 IDLE_TOPIC, IDLE_PARTITIONS = "idle", 3
-#: A consumer that has not done a task within this time hangs.
-TASK_SECONDS_MAX = 60
+#: A consumer that has not done a task within this time hangs. It is above the limit of `observe.until`.
+TASK_SECONDS_MAX = 120
+#: The client's debug line when it leaves a broker because of the response to a fetch.
+FOLLOWED = "preferred replica updated"
+CLIENT_LOG = tools.LOGS / "stranded-consumer.client.log"
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
 #: `__WALL` of `waitpid`, which lets it wait for a thread.
 ALL_THREADS = 0x4000_0000
@@ -29,7 +33,8 @@ ALL_THREADS = 0x4000_0000
 
 def consume(bootstrap: str, tasks: Connection) -> None:
     """Runs in a child. A task is a leader to learn of, or `None` for a record to read."""
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused", "enable.auto.commit": False, "log_level": 0})
+    os.dup2(os.open(CLIENT_LOG, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o644), sys.stderr.fileno())
+    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "unused", "enable.auto.commit": False, "debug": "topic"})
     places = [(TOPIC, 0), *((IDLE_TOPIC, partition) for partition in range(IDLE_PARTITIONS))]
     consumer.assign([TopicPartition(*place, OFFSET_BEGINNING) for place in places])
 
@@ -39,7 +44,8 @@ def consume(bootstrap: str, tasks: Connection) -> None:
 
     while True:
         if (leader := tasks.recv()) is None:
-            tasks.send(consumer.poll().value())
+            message = consumer.poll()
+            tasks.send(str(message.error()) if message.error() else message.value())
         else:
             tasks.send(observe.until(f"the consumer knows the leader {leader}", knows_leader))
 
@@ -58,7 +64,13 @@ def ptrace(request: int, thread: int) -> None:
 @contextlib.contextmanager
 def held(process: int | None, name: str) -> Iterator[None]:
     """Stops the thread with this name for the duration of the `with` block."""
-    (folder,) = (it for it in pathlib.Path(f"/proc/{process}/task").iterdir() if (it / "comm").read_text().strip() == name)
+
+    def find() -> pathlib.Path:
+        (found,) = (it for it in pathlib.Path(f"/proc/{process}/task").iterdir() if (it / "comm").read_text().strip() == name)
+        return found
+
+    # The threads of the bootstrap addresses may end during the search.
+    folder = checks.eventually(find, TASK_SECONDS_MAX, tolerated=(OSError,))
     thread = int(folder.name)
     polls = {"7", "73", "271"}  # poll on x86-64, and ppoll on aarch64 and x86-64
 
@@ -92,18 +104,21 @@ def move_away_and_back(options: Options, running: cluster.Cluster, process: int 
         for leader in (min(running.members.keys() - {first}), first):
             tools.output(options.bin, "partition", "transfer-leadership", TOPIC, "--to", leader, "--bootstrap", running.bootstrap)
             ask(tasks, leader, f"learn of the leader {leader}")
-    # The response to a fetch from before the moves may still have the first one.
+    # The response to a fetch from before the moves may still have the first of these records.
     for value in (b"after", b"later"):
         pass_on(value)
-    return "the consumer reads on"
+    checks.require(FOLLOWED in CLIENT_LOG.read_text(), f"the consumer was not stranded, so the test shows nothing; see {CLIENT_LOG}")
+    return "the consumer continues"
 
 
 def main(options: Options) -> None:
     with cluster.started(options.cluster("stranded-consumer", {"balance.enable": "false"})) as running:
         observe.create(running, IDLE_TOPIC, IDLE_PARTITIONS)
+        observe.until("each broker leads", lambda: {it.leader for it in observe.partitions(running, IDLE_TOPIC).values()} == running.members.keys())
         observe.create(running, TOPIC, 1)
         spawn = multiprocessing.get_context("spawn")
         tasks, other_end = spawn.Pipe()
         child = spawn.Process(target=consume, args=(running.bootstrap, other_end), daemon=True)
         child.start()
+        other_end.close()
         checks.run_step("away-and-back", lambda: move_away_and_back(options, running, child.pid, tasks))

@@ -49,6 +49,6 @@ mod tests {
             stranded.retain(|partition| !refused.is_repeated(at(*partition), 1));
             assert!(refused.0.len() <= PARTITIONS_MAX);
         }
-        assert_eq!(stranded, []);
+        assert!(stranded.is_empty(), "{stranded:?}");
     }
 }

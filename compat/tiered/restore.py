@@ -56,6 +56,8 @@ WRITERS = {"lz4": 0, "zstd": 2}
 KEYS, DELETED_STRIDE = 60, 5
 #: The number of records in each partition before the committed offset of the group.
 CONSUMED = 10
+#: The time between the owner's signs of life with these settings. It counts as stopped after three periods without one.
+LIFE_PERIOD_MS = 5000
 
 
 class Entry(typing.NamedTuple):
@@ -173,9 +175,11 @@ class Scenario:
             plan = self.new.ask("storage", "restore", "--dry-run", "--force")
             planned = {it["topic"]: (it["records"], it["bytes"]) for it in plan["topics"]}
             expected = {topic: (sum(it["ends"]), sizes.get(topic, 0)) for topic, it in self.topics.items()}
-            return planned == expected and plan["groups"] == 1 and plan["users"] > 0 and plan["acls"] > 0
+            # A new SeaweedFS can delay writes for 15 s, which makes a running owner look stopped.
+            is_recent = time.time() * 1000 - plan["saved_ms"] < LIFE_PERIOD_MS
+            return is_recent and planned == expected and plan["groups"] == 1 and plan["users"] > 0 and plan["acls"] > 0
 
-        observe.until("the manifests have all records, the group, the user and the ACLs", is_saved)
+        observe.until("the manifests are recent, and have all records, the group, the user and the ACLs", is_saved)
         refusal = self.new.run("storage", "restore", "--yes")
         require(refusal.returncode == 1 and "--force" in refusal.stderr, f"a restore beside the running owner: {refusal}")
         self.ledger.writers.clear()

@@ -191,8 +191,8 @@ impl ClientContext {
         self.software.borrow().as_ref().is_some_and(|(name, version)| is_librdkafka(name, version))
     }
 
-    /// Borrows the partitions that the client has fetched from the wrong broker. The borrow must not
-    /// be held across an await.
+    /// Borrows the partitions that the client has fetched from the wrong broker. The borrow must
+    /// not be held across an await.
     pub(crate) fn refused_fetches(&self) -> RefMut<'_, RefusedFetches> {
         self.refused_fetches.borrow_mut()
     }

@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import functools
 import itertools
+import json
 import re
 import threading
 import time
@@ -192,7 +193,10 @@ class Traffic:
         def problems() -> object:
             # The manifests have a new topic only after a while.
             ended = self._fleet.attempt("storage", "verify")
-            return str(ended) if ended.code != 0 else []
+            if ended.code == 0:
+                return []
+            # The end of a report has only the names of unneeded objects.
+            return f"exit code {ended.code}: {json.loads(ended.output)['problems']}" if ended.output else str(ended)
 
         self._fleet.until_equal("the problems of the store", problems, [])
 

@@ -195,7 +195,7 @@ class Traffic:
             ended = self._fleet.attempt("storage", "verify")
             if ended.code == 0:
                 return []
-            # The end of a report has only the names of unneeded objects.
+            # `str(ended)` keeps only the end of the output, where a report lists unneeded objects.
             return f"exit code {ended.code}: {json.loads(ended.output)['problems']}" if ended.output else str(ended)
 
         self._fleet.until_equal("the problems of the store", problems, [])

@@ -22,13 +22,14 @@ use coverage::Sources;
 use record::{PartResult, Record};
 use steps::Step;
 
-const HELP: &str = "usage: cargo xtask prove [--status | --again] [--minutes N] [STEP...]
+const HELP: &str = "usage: cargo xtask prove [--status | --again] [--minutes N] [--from-part N] [STEP...]
 
 Runs those parts of the long tests that have not passed on the current code, and records the results.
 
-  --status     run nothing; list the steps, and fail unless each has passed on the current code
-  --again      also run the parts that have passed
-  --minutes N  start no further part after N minutes";
+  --status       run nothing; list the steps, and fail unless each has passed on the current code
+  --again        also run the parts that have passed
+  --minutes N    start no further part after N minutes
+  --from-part N  begin each step with its part N, so that two runs can share a long step";
 
 /// The times of files come from a coarser clock, and may be this much too early.
 const FILE_CLOCK_LAG: Duration = Duration::from_secs(1);
@@ -39,6 +40,7 @@ struct Options {
     only_status: bool,
     repeats: bool,
     time_max: Option<Duration>,
+    skipped_parts: usize,
 }
 
 impl Options {
@@ -49,6 +51,7 @@ impl Options {
                 "--status" => options.only_status = true,
                 "--again" => options.repeats = true,
                 "--minutes" => options.time_max = Some(Duration::from_secs(60) * words.next()?.parse::<u32>().ok()?),
+                "--from-part" => options.skipped_parts = words.next()?.parse::<usize>().ok()?.checked_sub(1)?,
                 flag if flag.starts_with('-') => return None,
                 name => options.names.push(name.to_owned()),
             }
@@ -65,7 +68,8 @@ pub fn prove(root: &Path, arguments: &[String]) -> Result<(), String> {
     let chosen = steps::choose(&all, &options.names)?;
     if !options.only_status {
         let began = Instant::now();
-        let parts = chosen.iter().flat_map(|step| (0..step.parts.len()).map(move |part| (*step, part)));
+        let first = options.skipped_parts;
+        let parts = chosen.iter().flat_map(|step| (first..step.parts.len()).map(move |part| (*step, part)));
         for (step, part) in parts.take_while(|_| options.time_max.is_none_or(|max| began.elapsed() < max)) {
             let digest = Sources::new(root).digest(step)?;
             if options.repeats || !Record::read(root)?.has_passed(step, &step.parts[part], &digest) {
@@ -140,7 +144,7 @@ fn keep_suite_logs(root: &Path, since: SystemTime, folder: &Path) -> std::io::Re
     Ok(count)
 }
 
-/// Adds a result to the record and to the page. Runs of different steps may do so at the same time.
+/// Adds a result to the record and to the page. Several runs may do so at the same time.
 fn save(root: &Path, steps: &[Step], result: PartResult) -> Result<(), String> {
     let path = root.join("target/prove/lock");
     let lock = File::create(&path).and_then(|file| file.lock().map(|()| file));

@@ -104,6 +104,15 @@ fn a_run_continues_with_the_parts_that_have_not_passed() {
 }
 
 #[test]
+fn two_runs_can_share_a_step() {
+    let repository = Repository::new("shared");
+    repository.check("--from-part 0 long", "", Some("usage"));
+    repository.check("--from-part 4 long", "", Some("code: long"));
+    repository.check("--from-part 2 long", "10-20 20-30", Some("code: long"));
+    repository.check("long", "0-10", None);
+}
+
+#[test]
 fn the_logs_of_a_failed_part_outlast_the_next_part() {
     let repository = Repository::new("logs");
     repository.write("target/compat/logs/old.log", "");

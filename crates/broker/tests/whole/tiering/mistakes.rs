@@ -274,6 +274,51 @@ fn the_second_level_has_the_delay_and_no_new_objects() {
     Sim::new(1, SimConfig::default()).run(main).finished();
 }
 
+/// Deletes a topic while the store refuses to delete its objects, and lets the controller write a
+/// snapshot.
+fn with_deletion_before_snapshot(level: FormatLevel) -> Site {
+    Site { level: Some(level), ..Site::default() }.live(async |broker| {
+        broker.create("t", 1, TIERED).await;
+        fill(10).await;
+        settle(broker, 20).await;
+        set_faults(StoreFaults { held: objects(), ..Default::default() });
+        client().delete_topics(&["t".into()]).await.unwrap();
+        broker.create("t", 1, &[]).await;
+        for value in 1000..1200 {
+            broker.alter("t", "retention.ms", &value.to_string()).await;
+        }
+        rt::sleep(Duration::from_secs(5)).await;
+        assert!(!objects().is_empty());
+    })
+}
+
+#[test]
+fn a_deletion_outlasts_a_snapshot_and_a_restart() {
+    with_deletion_before_snapshot(FormatLevel::NEWEST).live(async |_| {
+        until("the topic has left", async || objects().is_empty()).await;
+        assert_eq!(problems().await, [""; 0]);
+    });
+}
+
+#[test]
+fn the_objects_of_a_deletion_that_the_second_level_forgets_are_reported_until_they_are_moved() {
+    with_deletion_before_snapshot(FormatLevel::SECOND).live(async |broker| {
+        let left = objects();
+        assert!(broker.cluster.local().state().deleted_topics().is_empty());
+        until_problem("objects that the cluster does not know").await;
+        rt::sleep(Duration::from_secs(5)).await;
+        let mut reported = verify_all(&client()).await.problems;
+        reported.sort();
+        let sentence = |name| format!("the cluster does not know the object {name}, and never deletes it");
+        assert_eq!(reported, Vec::from_iter(left.iter().map(sentence)));
+        assert_eq!(objects(), left);
+
+        with_store(|store| store.objects().retain(|name, _| !left.contains(name)));
+        until("the report ends", async || problems().await.is_empty()).await;
+        assert_eq!(verify_all(&client()).await.problems, [""; 0]);
+    });
+}
+
 #[test]
 fn a_refused_deletion_blocks_no_other() {
     with_one_broker(async |broker| {

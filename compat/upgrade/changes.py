@@ -5,6 +5,7 @@ import functools
 import random
 
 from .fleet import Fleet
+from .forgotten import ForgottenTopics
 
 #: The changes of this many rounds exist at a time. Each round deletes those of an earlier one.
 ROUNDS_KEPT = 3
@@ -34,18 +35,18 @@ class Round:
 class Changes:
     """The rounds of changes so far. Each command goes through a random broker."""
 
-    def __init__(self, fleet: Fleet):
-        self._fleet = fleet
+    def __init__(self, fleet: Fleet, forgotten: ForgottenTopics):
+        self._fleet, self._forgotten = fleet, forgotten
         self._rounds: list[Round] = []
         self.count = 0
 
-    def make(self) -> None:
-        """Makes a round of changes, and deletes the oldest one."""
+    def make(self, level: int) -> None:
+        """Makes a round of changes in a cluster at this format level, and deletes the oldest one."""
         self.count += 1
         self._rounds.append(Round(self.count, random.sample(self._fleet.running, 3)))
         self._create(self._rounds[-1])
         if len(self._rounds) > ROUNDS_KEPT:
-            self._delete(self._rounds.pop(0))
+            self._delete(self._rounds.pop(0), level)
 
     def check(self, ids: list[int]) -> None:
         """Waits until these brokers show exactly the changes that were made."""
@@ -72,7 +73,9 @@ class Changes:
         ask("acl", "add", "--allow", f"User:{new.name}", "--operation", "read", "--topic", f"guarded-{new.number}")
         ask("quota", "set", "--user", new.name, f"producer_byte_rate={new.byte_rate}")
 
-    def _delete(self, old: Round) -> None:
+    def _delete(self, old: Round, level: int) -> None:
+        (topic,) = self._fleet.ask("topic", "describe", old.name)
+        self._forgotten.note_deletion(topic["id"], level)
         self._fleet.ask("topic", "delete", old.name, "--yes")
         self._fleet.ask("user", "delete", old.name, "--yes")
         self._fleet.ask("acl", "remove", "--allow", f"User:{old.name}", "--yes")

@@ -1,7 +1,8 @@
-"""Tests the choice and the build of the previous release, and the search in the brokers' logs."""
+"""Tests the choice and the build of the previous release, the search in the brokers' logs, and the moving of unknown objects."""
 
 import os
 import pathlib
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -9,7 +10,7 @@ import unittest.mock
 
 from driver import tools
 
-from . import fleet, releases
+from . import fleet, forgotten, releases
 
 #: Stands in for cargo. Its "program" is the file `code` of the source.
 CARGO = '#!/bin/sh\nmkdir -p "$CARGO_TARGET_DIR/debug" && cp code "$CARGO_TARGET_DIR/debug/ailurus"\n'
@@ -113,3 +114,29 @@ class Logs(unittest.TestCase):
 
     def test_the_absence_of_a_broker_is_no_complaint(self) -> None:
         self.assertEqual(fleet.unreadable(["WARN ailurus_cluster::events: broker is unreachable broker=2"]), [])
+
+
+class Forgotten(unittest.TestCase):
+    #: The fixture of the format, and the topic of its segment.
+    OBJECT, TOPIC = pathlib.Path(__file__).parents[2] / "crates/tier/testdata/v1.object", "AAAAAAAAAAAAAAAAAAAAqw"
+    REPORT = "the cluster does not know the object shared/a, and never deletes it"
+
+    def setUp(self) -> None:
+        self.store, self.aside = (pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) for _ in range(2))
+        (self.store / "shared").mkdir()
+        shutil.copy(self.OBJECT, self.store / "shared/a")
+        self.topics = forgotten.ForgottenTopics(self.store, self.aside)
+
+    def test_an_object_of_a_topic_that_was_deleted_at_level_2_is_moved_once(self) -> None:
+        self.topics.note_deletion(self.TOPIC, 2)
+        others = ["the object shared/a has a damaged end", self.REPORT.replace("shared/a", "shared/b")]
+        for _ in range(2):
+            self.assertEqual(self.topics.resolve([self.REPORT, *others]), others)
+        self.assertFalse((self.store / "shared/a").exists())
+        self.assertEqual((self.aside / "shared-a").read_bytes(), self.OBJECT.read_bytes())
+
+    def test_any_other_unknown_object_stays_a_problem(self) -> None:
+        self.topics.note_deletion(self.TOPIC, 3)
+        self.topics.note_deletion("qwAAAAAAAAAAAAAAAAAAAA", 2)
+        self.assertEqual(self.topics.resolve([self.REPORT]), [self.REPORT])
+        self.assertTrue((self.store / "shared/a").exists())

@@ -19,6 +19,7 @@ from torn import Rounds
 from workers import JOBS, PARTITIONS, Workers
 
 from .fleet import Fleet
+from .forgotten import ForgottenTopics
 
 #: The jobs for a cluster with brokers of the previous release. There, a copier of librdkafka can
 #: block for ever when its group's coordinator restarts (docs/operations/clients.md).
@@ -186,7 +187,7 @@ class Traffic:
         self._rounds.until_progress()
         self._until_shared()
 
-    def check_store(self) -> None:
+    def check_store(self, forgotten: ForgottenTopics) -> None:
         """Waits until the probe's records so far are only in the store, and verifies the store."""
         tiering.until_only_remote(self._fleet.cluster, PROBE_TOPIC, PARTITIONS)
 
@@ -196,7 +197,8 @@ class Traffic:
             if ended.code == 0:
                 return []
             # `str(ended)` keeps only the end of the output, where a report lists unneeded objects.
-            return f"exit code {ended.code}: {json.loads(ended.output)['problems']}" if ended.output else str(ended)
+            reported = json.loads(ended.output)["problems"] if ended.output else []
+            return forgotten.resolve(reported) if reported else str(ended)
 
         self._fleet.until_equal("the problems of the store", problems, [])
 

@@ -9,6 +9,7 @@ import pathlib
 import random
 import statistics
 import sys
+import tempfile
 import time
 
 import torn
@@ -19,6 +20,7 @@ from driver.options import Options
 from . import levels
 from .changes import Changes
 from .fleet import Fleet, Kill, Program, say
+from .forgotten import ForgottenTopics
 from .traffic import PROBE_TOPIC, SESSION_MS, Traffic
 
 PASSES = ["orderly", "kills"]
@@ -33,9 +35,9 @@ DOWN_SECONDS_MAX = 1.5
 class Pass:
     """The steps of an upgrade, for a cluster that runs the old program."""
 
-    def __init__(self, fleet: Fleet, traffic: Traffic, seed: int, has_kills: bool):
+    def __init__(self, fleet: Fleet, traffic: Traffic, forgotten: ForgottenTopics, seed: int, has_kills: bool):
         self._fleet, self._traffic, self._has_kills = fleet, traffic, has_kills
-        self._changes = Changes(fleet)
+        self._changes, self._forgotten = Changes(fleet, forgotten), forgotten
         #: Decides the order of the restarts and the kills, whatever the timing is.
         self._random = random.Random(seed)
         #: The kind of victim for each of the six steps.
@@ -46,7 +48,7 @@ class Pass:
 
     def play(self) -> None:
         old, new = self._fleet.old, self._fleet.new
-        self._changes.make()
+        self._changes.make(old.level)
         self._end_step(old)
         first = self._shuffled()[:1]
         self._roll("upgrade one", first, new)
@@ -69,7 +71,7 @@ class Pass:
                 self._settle()
             if self._raises_level and self._fleet.using(self._fleet.old):
                 levels.check_finalize_is_refused(self._fleet)
-            self._changes.make()
+            self._changes.make(self._fleet.old.level)
             self._changes.check([id])
         self._end_step(self._fleet.old)
 
@@ -116,7 +118,7 @@ class Pass:
         fleet.start(absent, fleet.new)
         self._settle()
         fleet.ask(*levels.FINALIZE)  # it can be repeated
-        self._changes.make()
+        self._changes.make(fleet.new.level)
         self._end_step(fleet.new)
 
     def _restart_under_librdkafka(self) -> None:
@@ -147,7 +149,7 @@ class Pass:
         levels.check_status(self._fleet, current)
         self._changes.check(self._fleet.running)
         self._traffic.until_progress()
-        self._traffic.check_store()
+        self._traffic.check_store(self._forgotten)
         self._fleet.check_logs()
         if not self._has_kills and (errors := self._traffic.errors()):
             print(*errors[:30], sep="\n")
@@ -183,9 +185,12 @@ def run_pass(name: str, old: Program, new: Program, shards: int, seed: int) -> s
     with stores.started(store), clusters.started(cluster), contextlib.ExitStack() as clients:
         fleet = Fleet(wish.name, cluster, old, new)
         traffic = Traffic(fleet, clients)
-        steps = Pass(fleet, traffic, seed, has_kills=name == "kills")
+        forgotten = ForgottenTopics(store.folder, pathlib.Path(clients.enter_context(tempfile.TemporaryDirectory())))
+        steps = Pass(fleet, traffic, forgotten, seed, has_kills=name == "kills")
         steps.play()
         summary = f"{traffic.finish()} transactions committed, no violations"
+        if forgotten.moved:
+            summary += f", {len(forgotten.moved)} objects of forgotten topics moved away"
         fleet.check_logs()
     if name == "kills":
         return f"{summary}; {len(fleet.victims)} kills"

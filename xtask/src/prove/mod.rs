@@ -12,7 +12,7 @@ mod steps;
 #[cfg(test)]
 mod tests;
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
@@ -71,6 +71,10 @@ pub fn prove(root: &Path, arguments: &[String]) -> Result<(), String> {
         let first = options.skipped_parts;
         let parts = chosen.iter().flat_map(|step| (first..step.parts.len()).map(move |part| (*step, part)));
         for (step, part) in parts.take_while(|_| options.time_max.is_none_or(|max| began.elapsed() < max)) {
+            let Some(_claim) = claim(root, step, part)? else {
+                eprintln!("{}, part {}: skipped, because another run works on it", step.name, part + 1);
+                continue;
+            };
             let digest = Sources::new(root).digest(step)?;
             if options.repeats || !Record::read(root)?.has_passed(step, &step.parts[part], &digest) {
                 save(root, &all, run_part(root, step, part, digest)?)?;
@@ -78,6 +82,29 @@ pub fn prove(root: &Path, arguments: &[String]) -> Result<(), String> {
         }
     }
     report(root, &chosen)
+}
+
+/// A locked file that keeps other runs from a part.
+struct PartClaim(File);
+
+impl Drop for PartClaim {
+    /// Closing the file is not enough while a child of another thread has yet to call `exec`.
+    fn drop(&mut self) {
+        _ = self.0.unlock();
+    }
+}
+
+/// Claims a part, unless another run has it.
+fn claim(root: &Path, step: &Step, part: usize) -> Result<Option<PartClaim>, String> {
+    let folder = root.join("target/prove");
+    let path = folder.join(format!("{}-{}.lock", step.name, part + 1));
+    let failed = |error: std::io::Error| format!("{}: {error}", path.display());
+    let file = std::fs::create_dir_all(&folder).and_then(|()| File::create(&path)).map_err(failed)?;
+    match file.try_lock() {
+        Ok(()) => Ok(Some(PartClaim(file))),
+        Err(TryLockError::WouldBlock) => Ok(None),
+        Err(TryLockError::Error(error)) => Err(failed(error)),
+    }
 }
 
 /// Runs one part of a step, whose code has `digest`.

@@ -113,6 +113,14 @@ fn two_runs_can_share_a_step() {
 }
 
 #[test]
+fn a_part_that_another_run_works_on_is_skipped() {
+    let repository = Repository::new("claimed");
+    let steps = steps::read(&repository.0).unwrap();
+    let _claim = claim(&repository.0, &steps[0], 1).unwrap().unwrap();
+    repository.check("long", "0-10 20-30", Some("code: long"));
+}
+
+#[test]
 fn the_logs_of_a_failed_part_outlast_the_next_part() {
     let repository = Repository::new("logs");
     repository.write("target/compat/logs/old.log", "");

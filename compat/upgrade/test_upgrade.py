@@ -130,8 +130,9 @@ class Forgotten(unittest.TestCase):
     def test_an_object_of_a_topic_that_was_deleted_at_level_2_is_moved_once(self) -> None:
         self.topics.note_deletion(self.TOPIC, 2)
         others = ["the object shared/a has a damaged end", self.REPORT.replace("shared/a", "shared/b")]
-        for _ in range(2):
-            self.assertEqual(self.topics.resolve([self.REPORT, *others]), others)
+        # Only a verification after the move shows that nothing needs the object.
+        self.assertEqual(self.topics.resolve([self.REPORT, *others]), [self.REPORT, *others])
+        self.assertEqual(self.topics.resolve([self.REPORT, *others]), others)
         self.assertFalse((self.store / "shared/a").exists())
         self.assertEqual((self.aside / "shared-a").read_bytes(), self.OBJECT.read_bytes())
 
@@ -140,3 +141,12 @@ class Forgotten(unittest.TestCase):
         self.topics.note_deletion("qwAAAAAAAAAAAAAAAAAAAA", 2)
         self.assertEqual(self.topics.resolve([self.REPORT]), [self.REPORT])
         self.assertTrue((self.store / "shared/a").exists())
+
+    def test_an_object_with_a_damaged_end_is_not_moved(self) -> None:
+        self.topics.note_deletion(self.TOPIC, 2)
+        whole = self.OBJECT.read_bytes()
+        flipped = [whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :] for at in range(len(whole) - 130, len(whole))]
+        for content in [b"", whole[-8:], whole[:-1], *flipped]:
+            (self.store / "shared/a").write_bytes(content)
+            self.topics.resolve([self.REPORT])
+            self.assertEqual(self.topics.moved, set())

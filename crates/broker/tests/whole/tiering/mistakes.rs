@@ -274,18 +274,20 @@ fn the_second_level_has_the_delay_and_no_new_objects() {
     Sim::new(1, SimConfig::default()).run(main).finished();
 }
 
-/// Deletes a topic while the store refuses to delete its objects, and lets the controller write a
-/// snapshot.
-fn with_deletion_before_snapshot(level: FormatLevel) -> Site {
-    Site { level: Some(level), ..Site::default() }.live(async |broker| {
+/// Deletes a topic while the store refuses to delete its objects. If the deletion `is_in_snapshot`,
+/// further changes let the controller write one.
+fn with_deleted_topic(level: FormatLevel, is_in_snapshot: bool) -> Site {
+    Site { level: Some(level), ..Site::default() }.live(async move |broker| {
         broker.create("t", 1, TIERED).await;
         fill(10).await;
         settle(broker, 20).await;
         set_faults(StoreFaults { held: objects(), ..Default::default() });
         client().delete_topics(&["t".into()]).await.unwrap();
-        broker.create("t", 1, &[]).await;
-        for value in 1000..1200 {
-            broker.alter("t", "retention.ms", &value.to_string()).await;
+        if is_in_snapshot {
+            broker.create("t", 1, &[]).await;
+            for value in 1000..1200 {
+                broker.alter("t", "retention.ms", &value.to_string()).await;
+            }
         }
         rt::sleep(Duration::from_secs(5)).await;
         assert!(!objects().is_empty());
@@ -293,16 +295,24 @@ fn with_deletion_before_snapshot(level: FormatLevel) -> Site {
 }
 
 #[test]
-fn a_deletion_outlasts_a_snapshot_and_a_restart() {
-    with_deletion_before_snapshot(FormatLevel::NEWEST).live(async |_| {
-        until("the topic has left", async || objects().is_empty()).await;
-        assert_eq!(problems().await, [""; 0]);
+fn the_objects_of_a_deleted_topic_leave_after_a_restart() {
+    let second = with_deleted_topic(FormatLevel::SECOND, false);
+    let finalized = Site { level: None, ..second.clone() }.live(async |_| {
+        set_faults(StoreFaults { held: objects(), ..Default::default() });
+        client().finalize_upgrade(3, false).await.unwrap();
+        assert!(!objects().is_empty());
     });
+    for site in [second, finalized, with_deleted_topic(FormatLevel::NEWEST, true)] {
+        site.live(async |_| {
+            until("the topic has left", async || objects().is_empty()).await;
+            assert_eq!(problems().await, [""; 0]);
+        });
+    }
 }
 
 #[test]
 fn the_objects_of_a_deletion_that_the_second_level_forgets_are_reported_until_they_are_moved() {
-    with_deletion_before_snapshot(FormatLevel::SECOND).live(async |broker| {
+    with_deleted_topic(FormatLevel::SECOND, true).live(async |broker| {
         let left = objects();
         assert!(broker.cluster.local().state().deleted_topics().is_empty());
         until_problem("objects that the cluster does not know").await;

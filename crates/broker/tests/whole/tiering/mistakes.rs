@@ -274,8 +274,8 @@ fn the_second_level_has_the_delay_and_no_new_objects() {
     Sim::new(1, SimConfig::default()).run(main).finished();
 }
 
-/// Deletes a topic while the store refuses to delete its objects. If the deletion `is_in_snapshot`,
-/// further changes let the controller write one.
+/// Deletes a topic while the store refuses to delete its objects. With `is_in_snapshot`, so many
+/// changes follow that the controller writes a snapshot.
 fn with_deleted_topic(level: FormatLevel, is_in_snapshot: bool) -> Site {
     Site { level: Some(level), ..Site::default() }.live(async move |broker| {
         broker.create("t", 1, TIERED).await;
@@ -284,11 +284,13 @@ fn with_deleted_topic(level: FormatLevel, is_in_snapshot: bool) -> Site {
         set_faults(StoreFaults { held: objects(), ..Default::default() });
         client().delete_topics(&["t".into()]).await.unwrap();
         if is_in_snapshot {
+            // The new topic is not tiered. `verify_all` needs a topic with this name.
             broker.create("t", 1, &[]).await;
             for value in 1000..1200 {
                 broker.alter("t", "retention.ms", &value.to_string()).await;
             }
         }
+        // The objects must outlast the sweeps in this simulated time.
         rt::sleep(Duration::from_secs(5)).await;
         assert!(!objects().is_empty());
     })
@@ -316,6 +318,7 @@ fn the_objects_of_a_deletion_that_the_second_level_forgets_are_reported_until_th
         let left = objects();
         assert!(broker.cluster.local().state().deleted_topics().is_empty());
         until_problem("objects that the cluster does not know").await;
+        // The sweeps in this simulated time must report every object, and delete none.
         rt::sleep(Duration::from_secs(5)).await;
         let mut reported = verify_all(&client()).await.problems;
         reported.sort();

@@ -19,7 +19,7 @@ pub type ControlHandlers = fn(ApiKey, &mut RequestContext) -> Handling<'_>;
 /// be decoded closes its connection. The caller ends the trace when the response is sent.
 pub(crate) async fn answer(mut request: RequestContext) -> (Answer, RequestTrace) {
     let client = request.client();
-    if client.has_sasl() && !exchange::admits(request.shard(), client, request.header().api(), request.received()) {
+    if client.has_sasl() && !exchange::admits(request.shard(), client, request.header().api(), request.arrived()) {
         return (Answer::Close, request.take_trace());
     }
     let Some(api) = served_api(request.header()) else { return (unsupported(&request), request.take_trace()) };

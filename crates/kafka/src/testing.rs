@@ -18,6 +18,8 @@ use crate::telemetry::{Report, Unreadable, otlp};
 
 /// The number of requests after which the shard of a connection is reviewed.
 pub const REVIEW_REQUESTS: u32 = crate::connection::affinity::REVIEW_REQUESTS;
+/// The number of outstanding responses at which a connection is not read.
+pub const REPLIES_MAX: usize = crate::connection::REPLIES_MAX;
 /// The longest time that the call of a fetch to another shard lasts between two fetches.
 pub const UNUSED_MAX: Duration = crate::api::fetch::lasting::UNUSED_MAX;
 /// The shortest time for which the watchlists of an unused fetch session are kept.
@@ -72,6 +74,16 @@ pub fn close_connections(shard: &KafkaShard) {
 /// Returns the memory from which small requests are decoded.
 pub fn memory_for_decoding(shard: &KafkaShard) -> Rc<rt::Memory> {
     shard.admission().for_decoded(0).clone()
+}
+
+/// Returns the memory for the data that waiting requests keep.
+pub fn memory_for_waits(shard: &KafkaShard) -> Rc<rt::Memory> {
+    shard.admission().for_waits().clone()
+}
+
+/// Returns the free bytes of each part of the memory for requests, with the name of its purpose.
+pub fn free_memory(shard: &KafkaShard) -> Vec<(&'static str, u64)> {
+    shard.admission().free().into()
 }
 
 /// Decodes the metrics that a client pushes, under a subscription to all metrics.

@@ -38,7 +38,12 @@ impl OneConnection {
 
     /// Sends a request in this version and returns the response.
     pub(super) async fn call<R: Request>(&self, version: i16, request: &R) -> R::Response {
-        self.0.call_in(Target::Any, version..=version, request).await.unwrap()
+        self.try_call(version, request).await.unwrap()
+    }
+
+    /// Sends a request. Returns the response, or an error if the broker closes the connection.
+    pub(super) async fn try_call<R: Request>(&self, version: i16, request: &R) -> Result<R::Response, ClientError> {
+        self.0.call_in(Target::Any, version..=version, request).await
     }
 }
 

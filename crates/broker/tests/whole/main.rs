@@ -38,6 +38,7 @@ mod memory;
 mod mirror;
 mod nodes;
 mod partitions;
+mod pipelining;
 mod produce;
 mod producer_ids;
 mod quotas;

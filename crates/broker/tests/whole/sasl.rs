@@ -322,6 +322,21 @@ fn fetches_deliver_nothing_that_is_produced_after_their_session() {
 }
 
 #[test]
+fn a_request_that_arrives_within_its_session_is_answered_behind_a_fetch_that_ends_with_it() {
+    without_keys(1, |broker| async move {
+        broker.create("t", 1, &[]).await;
+        let (mut wire, login) = (Wire::open().await, plain("listed", "word"));
+        wire.log_in(&login).await.unwrap();
+        rt::sleep(Duration::from_secs(57)).await;
+        let (fetch, metadata) = (super::fetch::fetch(&[(0, 0)], 1), MetadataRequest::default());
+        wire.1.write([frame(12, &fetch), frame(9, &metadata)].concat()).await.unwrap();
+        assert!(wire.receive().await.is_some() && wire.receive().await.is_some());
+        assert_eq!(wire.log_in(&login).await, Ok(60_000));
+        assert_eq!(broker.sasl_count(Counted::Expiry).await, 0);
+    });
+}
+
+#[test]
 fn a_session_moves_with_its_connection() {
     without_keys(2, |broker| async move {
         let mut wires = Vec::new();

@@ -46,7 +46,7 @@ pub(crate) enum ReadEnd {
     Refused(&'static str),
     /// The connection ended inside a frame.
     Cut,
-    /// The connection failed.
+    /// The connection failed, or must be closed at once.
     Gone,
 }
 

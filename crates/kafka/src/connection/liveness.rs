@@ -33,7 +33,7 @@ const TAKE_PERIOD: Duration = Duration::from_secs(20);
 pub(crate) struct Liveness {
     /// When bytes last moved, and how many bytes had been sent and received by then.
     quiet: Cell<(Instant, u64)>,
-    /// Set while the connection waits for the client to send.
+    /// Set while the connection waits for the client to send, or is [paused](Liveness::paused).
     reading: Cell<bool>,
     /// Set while the connection waits for the client to read a response.
     writing: Cell<bool>,
@@ -181,6 +181,12 @@ impl Liveness {
         let received = receive.await;
         self.reading.set(false);
         received
+    }
+
+    /// Runs `wait`, during which the connection is not read because of its earlier requests. This
+    /// time counts as idle, because the broker cannot notice whether the client has gone.
+    pub(crate) async fn paused<F: Future>(&self, wait: F) -> F::Output {
+        self.reading(wait).await
     }
 
     /// Runs `send`, during which the connection waits for the client to read. `holds_memory` says

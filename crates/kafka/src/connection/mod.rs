@@ -4,7 +4,8 @@
 //! responses in the order of the requests. The reader takes the next request when the *turn* of the
 //! previous one has ended. A turn ends when the request is answered, or when everything that must
 //! keep its order (an append, a join) is enqueued and the request only waits. So the requests of a
-//! connection overlap, while its appends and its responses keep their order.
+//! connection overlap, while its appends and its responses keep their order. Most kinds of requests
+//! also wait until the responses before them are ready (see `overlap`).
 //!
 //! Invariants:
 //! - A frame is read into memory that was granted for it (see `frame_reader`).
@@ -21,6 +22,7 @@
 //!
 //! Reading order:
 //! - `handshake`: TLS and SASL; `client_context`: the client; `frame_reader`: its frames.
+//! - `overlap`: which requests wait for the earlier ones.
 //! - `connections`, `addresses`: count the connections; `refusals`: logs refused clients.
 //! - `liveness`, `sweeper`: close connections that are idle or too slow.
 //! - `awaited_offsets`: why the sweeper closes the connection of a stalled producer.
@@ -35,6 +37,7 @@ pub(crate) mod frame_reader;
 pub(crate) mod handshake;
 pub(crate) mod liveness;
 pub(crate) mod moves;
+mod overlap;
 pub(crate) mod own_producers;
 pub(crate) mod refusals;
 mod refused_fetches;
@@ -100,6 +103,8 @@ const MOVE_WAIT_MAX: Duration = Duration::from_secs(1);
 #[derive(Default)]
 struct Replies {
     queue: RefCell<VecDeque<PendingResponse>>,
+    /// Number of requests whose responses are not ready.
+    running: Cell<usize>,
     /// Bytes of the produce requests whose responses are in the queue.
     unanswered: Cell<usize>,
     /// Bytes of the responses that are ready but not sent.
@@ -128,6 +133,11 @@ impl Replies {
             && self.unanswered.get() < UNANSWERED_MAX
     }
 
+    /// Returns whether the responses to all requests are ready, or have been sent.
+    fn are_ready(&self) -> bool {
+        self.running.get() == 0
+    }
+
     /// Returns whether all responses have been sent.
     fn are_sent(&self) -> bool {
         self.queue.borrow().is_empty() && self.unsent.get() == 0
@@ -142,6 +152,7 @@ impl Replies {
     ) -> oneshot::Receiver<()> {
         let produced = if request.header().api() == Some(ApiKey::Produce) { request.frame_bytes() } else { 0 };
         let earlier = (!self.are_sent()).then_some(earlier);
+        self.running.update(|count| count + 1);
         let task = rt::spawn_now(rt::TaskClass::Kafka, answer(self.clone(), request, earlier.is_some()));
         self.queue.borrow_mut().push_back(PendingResponse { task, produced, earlier });
         self.unanswered.set(self.unanswered.get() + produced);
@@ -357,18 +368,27 @@ async fn read(
     client: &Rc<ClientContext>,
 ) -> Result<Option<(ConnRx, ShardId)>, ReadEnd> {
     let (mut moves, lasting_waits) = (MovePlanner::new(), Rc::<LastingWaits>::default());
-    while let Some(((frame, permit), trace)) = frame_reader::next_frame(shard, &mut rx, liveness, client).await? {
+    while let Some((mut frame, trace)) = frame_reader::next_frame(shard, &mut rx, liveness, client).await? {
+        let held_since = (!replies.are_ready() && !overlap::may_overlap(&frame.0)).then(rt::now);
+        if held_since.is_some() {
+            let ready = replies.changed.until(|| replies.are_ready().then_some(()));
+            let held = Box::pin(liveness.paused(overlap::hold_back(shard, client, &mut frame, ready)));
+            trace.waiting_in(Stage::Earlier, held).await?;
+        }
         let turn_end = {
+            let (frame, permit) = frame;
             let request =
                 RequestContext::new(shard.clone(), frame, permit, client.clone(), lasting_waits.clone(), trace);
             let (request, order) = request.map_err(|_| ReadEnd::Refused("the request header is malformed"))?;
-            replies.start(request, order)
+            replies.start(request.held_since(held_since), order)
         };
         let _dropped_is_the_message = turn_end.await;
         if client.has_sasl() && client.session().has_failed() {
             break;
         }
-        replies.changed.until(|| replies.has_space().then_some(())).await;
+        if !replies.has_space() {
+            Box::pin(liveness.paused(replies.changed.until(|| replies.has_space().then_some(())))).await;
+        }
         if rx.ahead() == 0
             && moves.is_due(client)
             && let Some(planned) = Box::pin(moves.plan(shard, client)).await
@@ -385,11 +405,15 @@ async fn read(
     Ok(None)
 }
 
-/// Handles a request. It `is_behind` if earlier responses were outstanding when it was read.
+/// Handles a request. It `is_behind` if earlier responses were outstanding when it began.
 async fn answer(replies: Rc<Replies>, request: RequestContext, is_behind: bool) -> TracedAnswer {
     let (answer, mut trace) = dispatch::answer(request).await;
     let bytes = answer.len();
     replies.unsent.set(replies.unsent.get() + bytes);
+    replies.running.update(|count| count - 1);
+    if replies.are_ready() {
+        replies.changed.notify_all();
+    }
     trace.set_response_bytes(bytes);
     if matches!(answer, Answer::Silence) {
         std::mem::take(&mut trace).end_now();

@@ -81,6 +81,8 @@ pub struct RequestContext {
     header: RequestHeader,
     client: Rc<ClientContext>,
     lasting_waits: Rc<LastingWaits>,
+    /// When the whole request had been read.
+    arrived: Instant,
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
     body: Bytes,
@@ -113,7 +115,7 @@ pub(crate) struct RequestOrder {
 }
 
 impl RequestContext {
-    /// Decodes the header of a frame that has just been read. `frame` does not include the length
+    /// Decodes the header of a frame whose request begins. `frame` does not include the length
     /// prefix. `permit` is the memory that was granted for it.
     ///
     /// # Errors
@@ -138,6 +140,7 @@ impl RequestContext {
             header,
             client,
             lasting_waits,
+            arrived: received,
             received,
             body,
             permit: Some(permit),
@@ -152,6 +155,11 @@ impl RequestContext {
             trace,
         };
         Ok((request, RequestOrder { turn_end, earlier }))
+    }
+
+    /// Notes when the request was read, if it has been held back behind earlier ones since then.
+    pub(crate) fn held_since(self, since: Option<Instant>) -> Self {
+        RequestContext { arrived: since.unwrap_or(self.arrived), ..self }
     }
 
     /// Returns the shard that handles the request.
@@ -250,12 +258,18 @@ impl RequestContext {
     }
 
     /// Returns when the whole request had been read.
+    pub(crate) fn arrived(&self) -> Instant {
+        self.arrived
+    }
+
+    /// Returns when the request began. This is its arrival, unless it has been held back behind
+    /// earlier ones. Kafka would not have read it before this time.
     pub(crate) fn received(&self) -> Instant {
         self.received
     }
 
     /// Returns the time until which a client waits that sent this timeout. It counts from the
-    /// arrival of the request.
+    /// beginning of the request.
     pub fn deadline(&self, timeout_ms: i32) -> Instant {
         self.received + Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
     }

@@ -75,9 +75,9 @@ const DEBUGGING_CONSUMER_ID: i32 = -2;
 /// the client does not send requests without pause.
 pub(crate) const WAIT_WITHOUT_MEMORY: Duration = Duration::from_millis(100);
 
-/// Maximum time that such a fetch waits until the earlier responses of its connection have been
-/// sent. After that, the connection is closed.
-const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
+/// Maximum time that a request without such memory waits for the earlier responses of its
+/// connection. After that, the connection is closed.
+pub(crate) const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
 
 /// Handles a fetch request. Returns `None` if the connection must be closed, because there is no
 /// memory for a waiting fetch and earlier responses were not sent in time.

@@ -56,7 +56,8 @@ WRITERS = {"lz4": 0, "zstd": 2}
 KEYS, DELETED_STRIDE = 60, 5
 #: The number of records in each partition before the committed offset of the group.
 CONSUMED = 10
-#: The time between the owner's signs of life with these settings. It counts as stopped after three periods without one.
+#: The time between the owner's signs of life with these settings. The owner counts as stopped after
+#: three periods without one.
 LIFE_PERIOD_MS = 5000
 
 

@@ -33,10 +33,15 @@ public class Runner implements ExecutionCondition {
     static final Pattern ONLY = Pattern.compile(System.getProperty("runner.only"));
     static final String NOT_SELECTED = "not selected";
     static final String SUFFIX = Integer.getInteger("ailurus.brokers") > 1 ? " with more brokers" : "";
+    /** This class assumes that one fetch returns all partitions of a produce request; see README.md. */
+    static final String NEEDS_ONE_SHARD = "KTableKTableForeignKeyJoinDistributedTest";
     static String testClass;
 
     public static void main(String[] args) throws IOException {
         testClass = args[0].substring(args[0].lastIndexOf('.') + 1);
+        if (testClass.equals(NEEDS_ONE_SHARD)) {
+            System.setProperty("ailurus.shards", "1");
+        }
         Thread.currentThread().setContextClassLoader(new PluginSources());
         try (PrintStream results = new PrintStream(args[1])) {
             LauncherFactory.create().execute(

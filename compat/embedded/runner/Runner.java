@@ -33,7 +33,7 @@ public class Runner implements ExecutionCondition {
     static final Pattern ONLY = Pattern.compile(System.getProperty("runner.only"));
     static final String NOT_SELECTED = "not selected";
     static final String SUFFIX = Integer.getInteger("ailurus.brokers") > 1 ? " with more brokers" : "";
-    /** This class assumes that one fetch returns all partitions of a produce request; see README.md. */
+    /** A test class that needs all partitions of a produce request in one fetch; see README.md. */
     static final String NEEDS_ONE_SHARD = "KTableKTableForeignKeyJoinDistributedTest";
     static String testClass;
 

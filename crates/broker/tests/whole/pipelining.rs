@@ -18,7 +18,7 @@ use super::clients::OneConnection;
 use super::fetch::{bytes, fetch};
 use super::{on_machine, on_shards, on_shards_with};
 
-/// More than the time that a request needs to arrive and to call other shards.
+/// More simulated time than a request needs to arrive and to call other shards.
 const SETTLE: Duration = Duration::from_millis(20);
 
 /// Sends a request, and gives it time to reach the point at which it waits.
@@ -155,6 +155,7 @@ fn a_connection_whose_next_request_must_wait_is_closed_when_it_is_idle() {
             fetches.push(send(&full, 12, endless_fetch()).await);
         }
         assert_eq!(waiting_fetches(&broker.shards.local()).len(), 2);
+        // The idle limit and a round of the sweeper pass in simulated time.
         rt::sleep(Duration::from_secs(12)).await;
         assert_eq!(waiting_fetches(&broker.shards.local()).len(), 0);
     });

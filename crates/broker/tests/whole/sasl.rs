@@ -327,6 +327,7 @@ fn a_request_that_arrives_within_its_session_is_answered_behind_a_fetch_that_end
         broker.create("t", 1, &[]).await;
         let (mut wire, login) = (Wire::open().await, plain("listed", "word"));
         wire.log_in(&login).await.unwrap();
+        // Three simulated seconds of the session are left, so the fetch ends with the session.
         rt::sleep(Duration::from_secs(57)).await;
         let (fetch, metadata) = (super::fetch::fetch(&[(0, 0)], 1), MetadataRequest::default());
         wire.1.write([frame(12, &fetch), frame(9, &metadata)].concat()).await.unwrap();

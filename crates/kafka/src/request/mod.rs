@@ -83,6 +83,7 @@ pub struct RequestContext {
     lasting_waits: Rc<LastingWaits>,
     /// When the whole request had been read.
     arrived: Instant,
+    /// When the request began; see [`RequestContext::received`].
     received: Instant,
     /// The part of the frame after the header. Empty once it has been decoded.
     body: Bytes,
@@ -262,8 +263,8 @@ impl RequestContext {
         self.arrived
     }
 
-    /// Returns when the request began. This is its arrival, unless it has been held back behind
-    /// earlier ones. Kafka would not have read it before this time.
+    /// Returns when the request began: at its arrival, or when the connection stopped holding the
+    /// request back behind earlier ones. Timeouts and latencies count from this time, as in Kafka.
     pub(crate) fn received(&self) -> Instant {
         self.received
     }

@@ -75,8 +75,8 @@ const DEBUGGING_CONSUMER_ID: i32 = -2;
 /// the client does not send requests without pause.
 pub(crate) const WAIT_WITHOUT_MEMORY: Duration = Duration::from_millis(100);
 
-/// Maximum time that a request without such memory waits for the earlier responses of its
-/// connection. After that, the connection is closed.
+/// Maximum time that a request waits for the earlier responses of its connection, if the request
+/// has got no memory for waits. After that, the connection is closed.
 pub(crate) const STAY_WITHOUT_MEMORY: Duration = Duration::from_secs(5);
 
 /// Handles a fetch request. Returns `None` if the connection must be closed, because there is no

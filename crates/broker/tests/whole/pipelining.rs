@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ailurus_client::ClientError;
-use ailurus_kafka::testing::{REPLIES_MAX, free_memory, memory_for_waits, waiting_fetches};
+use ailurus_kafka::testing::{REPLIES_MAX, close_connections, free_memory, memory_for_waits, waiting_fetches};
 use ailurus_record::BatchBuilder;
 use ailurus_rt::sim::{DiskFaults, SimConfig};
 use ailurus_rt::{self as rt};
@@ -12,11 +12,11 @@ use ailurus_wire::fetch::FetchRequest;
 use ailurus_wire::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use ailurus_wire::metadata::{MetadataRequest, MetadataRequestTopic};
 use ailurus_wire::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use ailurus_wire::{ErrorCode, Request};
+use ailurus_wire::{ApiKey, ErrorCode, Request};
 
 use super::clients::OneConnection;
 use super::fetch::{bytes, fetch};
-use super::{on_machine, on_shards, on_shards_with};
+use super::{Broker, on_machine, on_shards, on_shards_with};
 
 /// More simulated time than a request needs to arrive and to call other shards.
 const SETTLE: Duration = Duration::from_millis(20);
@@ -110,6 +110,51 @@ fn a_produce_does_not_wait_for_the_fetch_before_it() {
         let fetched = send(&connection, 12, fetch(&[(0, 0)], 1)).await;
         let _produced = send(&connection, 9, produce_one()).await;
         assert!(bytes(&fetched.await.unwrap())[0] > 0);
+    });
+}
+
+/// Returns whether a request with default fields begins behind a fetch that waits for topic `t`.
+/// Only then does the broker read the Produce behind it, which ends the wait.
+async fn overlaps<R: Request + Default + 'static>(broker: &Broker) -> bool {
+    let connection = connect().await;
+    let end = connection.call(7, &end_offset()).await.topics[0].partitions[0].offset;
+    let fetched = send(&connection, 12, FetchRequest { max_wait_ms: i32::MAX, ..fetch(&[(0, end)], 1) }).await;
+    let _response = send(&connection, *R::API.versions().end(), R::default()).await;
+    let _produced = send(&connection, 9, produce_one()).await;
+    let fetched = rt::timeout(Duration::from_secs(1), fetched).await;
+    close_connections(&broker.shards.local());
+    fetched.is_ok_and(|response| bytes(&response.unwrap())[0] > 0)
+}
+
+#[test]
+fn all_apis_wait_for_a_fetch_except_fetches_telemetry_and_frequent_writes() {
+    on_shards(1, async |broker| {
+        broker.create("t", 1, &[]).await;
+        let mut overlapping = Vec::new();
+        macro_rules! try_each {
+            ($($api:ident $module:ident $request:ident $response:ident,)*) => {$(
+                if Box::pin(overlaps::<ailurus_wire::$module::$request>(&broker)).await {
+                    overlapping.push(ApiKey::$api.name());
+                }
+            )*};
+        }
+        ailurus_wire::for_each_kafka_api!(try_each);
+        let expected = [
+            "Produce",
+            "Fetch",
+            "OffsetCommit",
+            "JoinGroup",
+            "LeaveGroup",
+            "SyncGroup",
+            "AddPartitionsToTxn",
+            "AddOffsetsToTxn",
+            "TxnOffsetCommit",
+            "GetTelemetrySubscriptions",
+            "PushTelemetry",
+            "ShareFetch",
+            "ShareAcknowledge",
+        ];
+        assert_eq!(overlapping, expected);
     });
 }
 

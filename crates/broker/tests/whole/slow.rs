@@ -12,6 +12,7 @@ use ailurus_rt::sim::{DiskFaults, Sim, SimConfig, SimDisk, StoreFaults, with_dis
 use ailurus_rt::{self as rt, Lane};
 use ailurus_security::acl::{CLUSTER_NAME, Operation, ResourceType};
 use ailurus_wire::alter_client_quotas::{AlterClientQuotasRequest, EntityData, EntryData, OpData};
+use ailurus_wire::create_topics::{CreatableTopic, CreateTopicsRequest};
 use ailurus_wire::describe_slow_requests::{DescribeSlowRequestsRequest, DescribeSlowRequestsResponse, TimedRequest};
 use ailurus_wire::fetch::FetchRequest;
 use ailurus_wire::list_groups::ListGroupsRequest;
@@ -403,6 +404,24 @@ fn a_wait_that_was_asked_for_is_not_slow_but_a_write_behind_it_is() {
         let _fetch = rt::spawn(rt::TaskClass::Kafka, async move { send(&sharing, 12, &request).await });
         rt::sleep(SECOND / 10).await;
         explained(&client, 9, &record(1, 100, -1, 10_000), "earlier").await;
+    });
+}
+
+#[test]
+fn a_request_that_is_held_back_shows_its_wait_and_is_slow_only_for_its_own_work() {
+    on_shards(1, async |broker| {
+        broker.create("t", 1, &[]).await;
+        let client = connect("localhost").await;
+        let (sharing, request) = (client.clone(), FetchRequest { max_wait_ms: 2000, ..fetch(&[(0, 0)], 1) });
+        let _fetch = rt::spawn(rt::TaskClass::Kafka, async move { send(&sharing, 12, &request).await });
+        rt::sleep(SECOND).await;
+        with_disk(|disk| set_latency(disk, SLOW));
+        let topics =
+            vec![CreatableTopic { name: "new".into(), num_partitions: 1, replication_factor: 1, ..Default::default() }];
+        send(&client, 7, &CreateTopicsRequest { topics, timeout_ms: 30_000, ..Default::default() }).await;
+        let timed = latest(&client, "CreateTopics").await.expect("the disk makes the request slow");
+        assert!((990_000..=1_010_000).contains(&time_in(&timed, "earlier")), "{timed:?}");
+        assert_ne!(&*timed.cause, "earlier", "{timed:?}");
     });
 }
 

@@ -13,7 +13,7 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent.parent))
 
-from confluent_kafka import ConsumerGroupTopicPartitions, IsolationLevel  # noqa: E402
+from confluent_kafka import Consumer, IsolationLevel, TopicPartition  # noqa: E402
 
 from driver import observe, scenarios, tools, transactions  # noqa: E402
 from driver.cluster import Cluster  # noqa: E402
@@ -44,9 +44,12 @@ def start(cluster: Cluster, folder: pathlib.Path, name: str, command: str, proto
 
 def committed(cluster: Cluster, topic: str) -> int:
     """Returns the sum of the application's committed offsets in a topic."""
-    client = observe.admin(cluster.bootstrap)
-    offsets = client.list_consumer_group_offsets([ConsumerGroupTopicPartitions("EosTest")], request_timeout=10)["EosTest"].result()
-    return sum(each.offset for each in offsets.topic_partitions if each.topic == topic)
+    # The admin client of librdkafka crashes if it is told NOT_COORDINATOR; see docs/operations/clients.md.
+    # With read_committed, a consumer would wait for the offsets of open transactions.
+    settings = {"bootstrap.servers": cluster.bootstrap, "group.id": "EosTest", "isolation.level": "read_uncommitted", "log_level": 0}
+    with contextlib.closing(Consumer(settings)) as consumer:
+        offsets = consumer.committed([TopicPartition(topic, number) for number in range(PARTITIONS)], timeout=10)
+    return sum(max(each.offset, 0) for each in offsets)
 
 
 def wait_until_processed(cluster: Cluster, instances: list[scenarios.Program]) -> int:

@@ -1,5 +1,6 @@
 """The time of a planned promotion of many partitions on three brokers."""
 
+import contextlib
 import dataclasses
 import statistics
 import time
@@ -7,7 +8,7 @@ from collections.abc import Iterator
 
 import subjects
 import summaries
-from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition  # type: ignore[import-not-found]
+from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, TopicPartition  # type: ignore[import-not-found]
 from driver import cluster as clusters
 from driver import observe, tools, wire
 from samples import AILURUS, middle, row
@@ -120,7 +121,13 @@ def _ends(plan: Plan, cluster: clusters.Cluster, topics: list[str]) -> Offsets:
 
 
 def _has_committed(cluster: clusters.Cluster, offsets: Offsets) -> bool:
-    """Returns whether each group has exactly these offsets."""
-    admin = observe.admin(cluster.bootstrap)
-    answers = [admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group] for group in GROUPS]
-    return all({(each.topic, each.partition): each.offset for each in answer.result().topic_partitions} == offsets for answer in answers)
+    """Returns whether each group has these offsets."""
+    partitions = [TopicPartition(topic, partition) for topic, partition in offsets]
+
+    def committed(group: str) -> Offsets:
+        # The admin client of librdkafka crashes if it is told NOT_COORDINATOR; see docs/operations/clients.md.
+        with contextlib.closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group, "log_level": 0})) as consumer:
+            answers = observe.until(f"the coordinator of {group} answers", lambda: consumer.committed(partitions, timeout=30))
+        return {(each.topic, each.partition): each.offset for each in answers}
+
+    return all(committed(group) == offsets for group in GROUPS)

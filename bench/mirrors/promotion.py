@@ -123,13 +123,14 @@ def _ends(plan: Plan, cluster: clusters.Cluster, topics: list[str]) -> Offsets:
 
 
 def _has_committed(cluster: clusters.Cluster, offsets: Offsets) -> bool:
-    """Returns whether each group has these offsets."""
-    partitions = [TopicPartition(topic, partition) for topic, partition in offsets]
+    """Returns whether each group has exactly these offsets."""
+    topics = observe.admin(cluster.bootstrap).list_topics(timeout=30).topics
+    partitions = [TopicPartition(name, partition) for name, topic in topics.items() for partition in topic.partitions]
 
     def committed(group: str) -> Offsets:
         # The admin client of librdkafka crashes if it is told NOT_COORDINATOR; see docs/operations/clients.md.
         with contextlib.closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": group, "log_level": 0})) as consumer:
             answers = observe.until(f"the coordinator of {group} answers", lambda: consumer.committed(partitions, timeout=30))
-        return {(each.topic, each.partition): each.offset for each in answers}
+        return {(each.topic, each.partition): each.offset for each in answers if each.offset >= 0}
 
     return all(committed(group) == offsets for group in GROUPS)

@@ -114,7 +114,7 @@ fn a_produce_does_not_wait_for_the_fetch_before_it() {
 }
 
 /// Returns whether a request with default fields begins behind a fetch that waits for topic `t`.
-/// Only then does the broker read the Produce behind it, which ends the wait.
+/// Only then does the broker read the next request, a Produce that ends the wait.
 async fn overlaps<R: Request + Default + 'static>(broker: &Broker) -> bool {
     let connection = connect().await;
     let end = connection.call(7, &end_offset()).await.topics[0].partitions[0].offset;
@@ -127,7 +127,7 @@ async fn overlaps<R: Request + Default + 'static>(broker: &Broker) -> bool {
 }
 
 #[test]
-fn all_apis_wait_for_a_fetch_except_fetches_telemetry_and_frequent_writes() {
+fn only_fetches_and_frequent_or_urgent_requests_overlap_a_fetch() {
     on_shards(1, async |broker| {
         broker.create("t", 1, &[]).await;
         let mut overlapping = Vec::new();

@@ -83,7 +83,7 @@ def _promote(plan: Plan, topics: list[str]) -> Promotion:
 
 def _advance(plan: Plan, topics: list[str]) -> Offsets:
     """Adds a record to each partition of the source, and commits the new ends for all groups. Returns these ends."""
-    # Kafka answers the partitions of a write in its own order, so a refusal would be taken for that of another partition.
+    # Kafka must refuse no write: its response reorders the partitions, so `_write_everywhere` would repeat the wrong ones.
     observe.until("the source serves all partitions", lambda: min(_ends(plan, plan.source, topics).values()) >= 0)
     _write_everywhere(plan.source, topics)
     observe.until("each partition of the source has records", lambda: min(_ends(plan, plan.source, topics).values()) > 0)

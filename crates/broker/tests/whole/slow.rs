@@ -414,6 +414,7 @@ fn a_request_that_is_held_back_shows_its_wait_and_is_slow_only_for_its_own_work(
         let client = connect("localhost").await;
         let (sharing, request) = (client.clone(), FetchRequest { max_wait_ms: 2000, ..fetch(&[(0, 0)], 1) });
         let _fetch = rt::spawn(rt::TaskClass::Kafka, async move { send(&sharing, 12, &request).await });
+        // One simulated second of the fetch is left, and the next request waits for that long.
         rt::sleep(SECOND).await;
         with_disk(|disk| set_latency(disk, SLOW));
         let topics =

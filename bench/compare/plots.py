@@ -17,7 +17,7 @@ NAMES = {"ailurus": "Ailurus", "kafka": "Kafka", "krabka": "Krabka", "null": "nu
 def install(log: typing.TextIO) -> None:
     """Adds matplotlib to the search path of this interpreter, from a separate environment."""
     venv = tools.CACHE / "matplotlib"
-    tools.once(log, venv, MATPLOTLIB + sys.version, lambda: tools.make_light_venv(log, venv, [MATPLOTLIB]))
+    tools.light_venv(log, venv, [MATPLOTLIB])
     sys.path[:0] = [str(path) for path in venv.glob("lib/python*/site-packages")]
 
 

@@ -25,7 +25,7 @@ def prepare(out: typing.TextIO) -> None:
     tools.need_program(out, "nginx", "nginx")
     tools.need_program(out, "npm", "npm")
     tools.npm(out, TESTS, MODULES)
-    tools.once(out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES))
+    tools.light_venv(out, VENV, PACKAGES)
 
 
 @suite("console", "the console in Chromium with axe-core, its API with Schemathesis, and HTTP behind nginx", prepare)

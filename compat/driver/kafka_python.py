@@ -19,7 +19,7 @@ KAFKA_VERSION = "4.2.0"
 
 def build(out: typing.TextIO) -> None:
     """Unpacks the sources, and installs pytest beside them."""
-    tools.once(out, FOLDER, f"{PACKAGE} {RUNNER}", lambda: _build(out))
+    tools.once(out, FOLDER, tools.python_inputs([PACKAGE, *RUNNER]), lambda: _build(out))
 
 
 def _build(out: typing.TextIO) -> None:

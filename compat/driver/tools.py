@@ -104,7 +104,7 @@ def need_library(out: typing.TextIO, header: str, package: str) -> None:
 def python(out: typing.TextIO) -> pathlib.Path:
     """Returns the interpreter of a virtual environment with the Python clients."""
     venv = CACHE / "venv"
-    once(out, venv, "\n".join(PYTHON_PACKAGES), lambda: _make_venv(out, venv))
+    once(out, venv, python_inputs(PYTHON_PACKAGES), lambda: _make_venv(out, venv))
     return venv / "bin" / "python"
 
 
@@ -113,10 +113,21 @@ def _make_venv(out: typing.TextIO, venv: pathlib.Path) -> None:
     run(out, venv / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_PACKAGES)
 
 
-def make_light_venv(out: typing.TextIO, venv: pathlib.Path, packages: list[str]) -> None:
-    """Creates a virtual environment for one suite. Its modules are compiled only when they are
-    imported, and it gets a pip of its own only if this interpreter has none.
+def python_inputs(packages: list[str]) -> str:
+    """Returns the inputs of `once` for a folder with Python packages. The folder works only with
+    the interpreter that has installed them.
     """
+    return "\n".join([sys.version, *packages])
+
+
+def light_venv(out: typing.TextIO, venv: pathlib.Path, packages: list[str]) -> None:
+    """Creates a virtual environment for one suite, unless it is up to date. Its modules are compiled
+    only when they are imported, and it gets a pip of its own only if this interpreter has none.
+    """
+    once(out, venv, python_inputs(packages), lambda: _make_light_venv(out, venv, packages))
+
+
+def _make_light_venv(out: typing.TextIO, venv: pathlib.Path, packages: list[str]) -> None:
     interpreter = venv / "bin" / "python"
     has_pip = importlib.util.find_spec("pip") is not None
     run(out, sys.executable, "-m", "venv", *(["--without-pip"] if has_pip else []), venv)

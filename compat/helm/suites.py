@@ -26,7 +26,7 @@ def prepare(out: typing.TextIO) -> None:
         tools.run(out, "micromamba", "create", "--quiet", "--yes", "--prefix", KUBERNETES, *channel, *PROGRAMS)
 
     tools.once(out, KUBERNETES, " ".join(PROGRAMS), install_programs)
-    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), lambda: tools.make_light_venv(out, VENV, PYTHON_PACKAGES))
+    tools.light_venv(out, VENV, PYTHON_PACKAGES)
 
 
 @suite("helm", "the Helm chart: rendered, installed, upgraded and scaled with a real API server (Linux, as root)", prepare)

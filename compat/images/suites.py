@@ -40,7 +40,7 @@ def archives(architecture: str) -> list[pathlib.Path]:
 
 def prepare(out: typing.TextIO) -> None:
     _install(out, PACKAGES)
-    tools.once(out, VENV, " ".join(PYTHON_PACKAGES), lambda: tools.make_light_venv(out, VENV, PYTHON_PACKAGES))
+    tools.light_venv(out, VENV, PYTHON_PACKAGES)
     create = ["micromamba", "create", "--quiet", "--yes", "--prefix", COMPOSE_PREFIX, "--channel", "conda-forge"]
     tools.once(out, COMPOSE_PREFIX, COMPOSE, lambda: tools.run(out, *create, COMPOSE))
 

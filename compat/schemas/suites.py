@@ -31,7 +31,7 @@ def prepare(out: typing.TextIO) -> None:
     tools.need_program(out, "go", "golang")
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         installations = [
-            pool.submit(tools.once, out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES)),
+            pool.submit(tools.light_venv, out, VENV, PACKAGES),
             pool.submit(tools.npm, out, SOURCES, MODULES),
             pool.submit(tools.once, out, CONFLUENT_MODULE, CONFLUENT_PACKAGE, lambda: _unpack_confluent(out)),
             pool.submit(tools.run, out, "go", "build", "-o", FRANZ, "./schemas", cwd=tools.COMPAT / "franz"),
@@ -66,7 +66,7 @@ def schemas_avro(options: Options, out: typing.TextIO) -> None:
 
 def prepare_oracles(out: typing.TextIO) -> None:
     jars = tools.CACHE / "schema-oracles"
-    tools.once(out, ORACLES_VENV, "\n".join(ORACLES_PACKAGES), lambda: tools.make_light_venv(out, ORACLES_VENV, ORACLES_PACKAGES))
+    tools.light_venv(out, ORACLES_VENV, ORACLES_PACKAGES)
     tools.maven(out, SOURCES / "oracles", jars)
     tools.javac(out, [SOURCES / "oracles" / "Judge.java"], jars, tools.CACHE / "schema-oracles-classes")
 

@@ -38,7 +38,7 @@ LOGINS = {
 def install(out: typing.TextIO) -> None:
     """Installs OpenSSL and Amazon's signer."""
     tools.need_program(out, "openssl", "openssl")
-    tools.once(out, VENV, PACKAGE, lambda: tools.make_light_venv(out, VENV, [PACKAGE]))
+    tools.light_venv(out, VENV, [PACKAGE])
 
 
 class Gateway(http.server.ThreadingHTTPServer):

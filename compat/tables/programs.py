@@ -30,13 +30,13 @@ ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc
 def install(out: typing.TextIO) -> None:
     """Installs pyiceberg, DuckDB, chdb and a Kafka client."""
     tools.need_program(out, "ip", "iproute2")
-    tools.once(out, VENV, "\n".join(PACKAGES), lambda: tools.make_light_venv(out, VENV, PACKAGES))
+    tools.light_venv(out, VENV, PACKAGES)
 
 
 def install_with_spark(out: typing.TextIO) -> None:
     """Installs Spark with Iceberg's runtime, too."""
     install(out)
-    tools.once(out, SPARK_VENV, "\n".join(SPARK_PACKAGES), lambda: tools.make_light_venv(out, SPARK_VENV, SPARK_PACKAGES))
+    tools.light_venv(out, SPARK_VENV, SPARK_PACKAGES)
     tools.maven(out, SOURCES / "spark", SPARK_JARS)
 
 

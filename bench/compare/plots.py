@@ -9,7 +9,7 @@ import typing
 
 from driver import tools
 
-MATPLOTLIB = "matplotlib==3.10.7"
+MATPLOTLIB = "matplotlib==3.11.2"
 COLOURS = {"ailurus": "#c8553d", "kafka": "#33658a", "krabka": "#55a630", "null": "#8d99ae"}
 NAMES = {"ailurus": "Ailurus", "kafka": "Kafka", "krabka": "Krabka", "null": "null broker", "fio": "fio"}
 

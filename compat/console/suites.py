@@ -10,7 +10,7 @@ TESTS = tools.COMPAT / "console"
 VENV = tools.CACHE / "console-venv"
 MODULES = tools.CACHE / "console-modules"
 PACKAGES = [
-    "confluent-kafka==2.16.1",
+    "confluent-kafka==2.16.2",
     "playwright==1.66.1",
     "pytest==9.2.0",
     "requests==2.34.2",

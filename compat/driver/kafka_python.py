@@ -10,7 +10,7 @@ import typing
 from . import tools
 
 [PACKAGE] = [package for package in tools.PYTHON_PACKAGES if package.startswith("kafka-python==")]
-RUNNER = ["pytest==8.4.2", "pytest-timeout==2.4.0"]
+RUNNER = ["pytest==9.2.0", "pytest-timeout==2.4.0"]
 FOLDER = tools.CACHE / "kafka-python"
 TESTS = ["test_ssl_integration.py", "test_sasl_integration.py", "test_admin_integration.py::test_create_describe_delete_acls"]
 #: The broker version that the tests assume.

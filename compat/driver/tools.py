@@ -25,15 +25,15 @@ JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 JAVAC = ["javac", *(f"-J{flag}" for flag in JAVA[1:])]
 
 PYTHON_PACKAGES = [
-    "confluent-kafka==2.16.1",
-    "kafka-python==3.0.12",
-    "aiokafka==0.14.0",
+    "confluent-kafka==2.16.2",
+    "kafka-python==3.0.13",
+    "aiokafka==0.15.0",
     # kafka-python and aiokafka need these packages for the compression codecs.
-    "cramjam==2.14.0",
+    "cramjam==2.15.1",
     "crc32c",
     "lz4==4.4.5",
     "python-snappy==0.7.3",
-    "zstandard==0.25.0",
+    "zstandard==0.26.0",
 ]
 
 

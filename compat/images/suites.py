@@ -13,7 +13,7 @@ from driver.options import Options
 PACKAGES = ["buildah", "podman", "runc", "netavark", "aardvark-dns", "iptables", "iproute2", "kcat", "prometheus"]
 CROSS_PACKAGES = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user", "buildah", "kcat"]
 #: The Kafka module of Testcontainers imports `packaging` without depending on it.
-PYTHON_PACKAGES = ["testcontainers==4.15.0", "packaging"]
+PYTHON_PACKAGES = ["testcontainers==4.16.0", "packaging"]
 COMPOSE = "docker-compose=5.5.1"
 VENV, COMPOSE_PREFIX = tools.CACHE / "testcontainers", tools.CACHE / "docker-compose"
 XTASK = ["cargo", "run", "--locked", "--package", "xtask", "--", "image"]

@@ -17,7 +17,7 @@ CONFLUENT_PACKAGE = "@confluentinc/schemaregistry@1.10.1"
 CONFLUENT_MODULE = tools.CACHE / "schemas-confluent"
 FRANZ = tools.CACHE / "franz-schemas"
 #: The extra `avro` would add two packages that the serializers do not import.
-PACKAGES = ["confluent-kafka[json,protobuf]==2.16.1", "fastavro<2"]
+PACKAGES = ["confluent-kafka[json,protobuf]==2.16.2", "fastavro<2"]
 ORACLES_VENV, ORACLES_PACKAGES = tools.CACHE / "schema-oracles-venv", ["grpcio-tools==1.86.*"]
 ROUNDS, ROUNDS_FULL = 2, 100
 SECONDS, SECONDS_PER_ROUND = 240, 30

@@ -11,17 +11,20 @@ PYTHON = VENV / "bin" / "python"
 SPARK_VENV, SPARK_JARS = tools.CACHE / "tables-spark-venv", tools.CACHE / "tables-spark"
 #: DuckDB would download these. PyPI has copies, whose signatures DuckDB checks when it loads them.
 DUCKDB_EXTENSIONS = ["avro", "httpfs", "iceberg"]
+#: DuckDB loads only the extensions of its own version, so this is the latest one that has these copies.
+DUCKDB_VERSION = "2.0.0"
 PACKAGES = [
     "pyiceberg[pyarrow,pyiceberg-core]==0.12.0",
-    "duckdb==1.5.5",
-    "duckdb-cli==1.5.5",
-    *(f"duckdb-extension-{name}==1.5.5" for name in DUCKDB_EXTENSIONS),
+    f"duckdb=={DUCKDB_VERSION}",
+    f"duckdb-cli=={DUCKDB_VERSION}",
+    *(f"duckdb-extension-{name}=={DUCKDB_VERSION}" for name in DUCKDB_EXTENSIONS),
     # DuckDB needs this package for times with a zone.
     "pytz",
     "chdb==4.6.0",
-    "confluent-kafka[json,protobuf]==2.16.1",
+    "confluent-kafka[json,protobuf]==2.16.2",
     "fastavro<2",
 ]
+#: Spark must have the minor version of Iceberg's runtime in spark/pom.xml.
 SPARK_PACKAGES = ["pyspark==4.1.4"]
 #: In these namespaces all ports are free, and every process ends with the suite.
 ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]

@@ -11,7 +11,7 @@ from driver.folders import suite
 from driver.options import Options
 
 #: The packages beside the wheel. The client has the version of the other suites.
-TEST_PACKAGES = ["pytest>=8", "pytest-xdist>=3", *(it for it in tools.PYTHON_PACKAGES if it.startswith("confluent-"))]
+TEST_PACKAGES = ["pytest>=9.2", "pytest-xdist>=3.9", *(it for it in tools.PYTHON_PACKAGES if it.startswith("confluent-"))]
 #: The time for a release build on a slow machine.
 BUILD_SECONDS = 3600
 PIP = ["-m", "pip", "--disable-pip-version-check"]

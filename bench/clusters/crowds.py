@@ -7,7 +7,6 @@ import functools
 import resource
 import struct
 import time
-import typing
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from driver import observe, tools, wire
@@ -27,7 +26,6 @@ OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR, DELETE_TOPICS = (8, 2), (9, 2), (
 OFFSET = 7
 #: The records that `write` adds to a topic. They are more than `OFFSET`, so that its group lags.
 RECORDS = 10
-T = typing.TypeVar("T")
 #: The connections that this process keeps open until it ends.
 HELD: list[wire.Client] = []
 
@@ -149,7 +147,7 @@ def crowded_failover(cluster: Cluster, _options: argparse.Namespace) -> Iterator
         yield _timed(f"delete {DELETED:,} of the topics, one after the other", lambda: _delete_topics(clients[1]))
 
 
-def parts(items: Sequence[T]) -> Iterator[Sequence[T]]:
+def parts[T](items: Sequence[T]) -> Iterator[Sequence[T]]:
     """Cuts the items into parts of `AT_ONCE`."""
     return (items[at : at + AT_ONCE] for at in range(0, len(items), AT_ONCE))
 

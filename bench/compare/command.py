@@ -11,8 +11,6 @@ import summaries
 from driver import brokers
 from samples import AILURUS
 
-Plan = typing.TypeVar("Plan")
-
 
 class Command:
     """One run of a benchmark. The benchmark adds its own flags to `parser`, and then calls `parse`."""
@@ -39,7 +37,7 @@ class Command:
         """Returns the measured program. Without `--bin`, it is built."""
         return brokers.binary(self.options, self.log)
 
-    def measure(
+    def measure[Plan](
         self,
         figures: Mapping[str, Callable[[Plan], Iterable[summaries.Row]]],
         plan: Plan,

@@ -1,15 +1,12 @@
 """Takes the samples of a figure in turns, and formats them as rows."""
 
 import statistics
-import typing
 from collections.abc import Callable, Sequence
 
 import summaries
 
 AILURUS = "Ailurus"
 MEBIBYTE = 1 << 20
-
-T = typing.TypeVar("T")
 
 
 def row(what: str, measured: str, goal: str = "", is_reached: bool | None = None) -> summaries.Row:
@@ -23,7 +20,7 @@ def middle(values: Sequence[float], unit: str, digits: int) -> str:
     return f"{statistics.median(values):.{digits}f} {unit}".strip() + extent
 
 
-def take_turns(turns: dict[str, Callable[[], T]], repeats: int) -> dict[str, list[T]]:
+def take_turns[T](turns: dict[str, Callable[[], T]], repeats: int) -> dict[str, list[T]]:
     """Takes each measurement once per repeat, in the opposite order in every second repeat."""
     found: dict[str, list[T]] = {name: [] for name in turns}
     for repeat in range(repeats):

@@ -23,8 +23,6 @@ SETTINGS = {"memory.bytes": str(4 << 30), "auto.create.topics.enable": "false"}
 #: The brokers are idle if they take less than this share of a core for this time.
 IDLE_SHARE, IDLE_SECONDS = 0.05, 0.2
 
-T = typing.TypeVar("T")
-
 
 class Trial(contextlib.ExitStack):
     """The context of a scenario. Its end closes the clients, stops the brokers and removes their files."""
@@ -91,13 +89,13 @@ class Trial(contextlib.ExitStack):
         added = sum(probe.memory_bytes(_pid(broker), "VmHWM") - empty for broker, empty in self._empty_bytes.items())
         self.costs[operation] = Cost(self._cpu_seconds() - cpu_before, max(added, 0) / MEBIBYTE, wall_seconds)
 
-    def each(self, operation: str, things: Sequence[T], request: Callable[[Sequence[T]], object]) -> None:
+    def each[T](self, operation: str, things: Sequence[T], request: Callable[[Sequence[T]], object]) -> None:
         """Measures one request for each thing."""
         with self.measure(f"{operation}, one request each"):
             for thing in things:
                 request([thing])
 
-    def bulk(self, operation: str, things: Sequence[T], request: Callable[[Sequence[T]], object]) -> None:
+    def bulk[T](self, operation: str, things: Sequence[T], request: Callable[[Sequence[T]], object]) -> None:
         """Measures one request for all things."""
         with self.measure(f"{operation} in bulk"):
             request(things)

@@ -18,8 +18,6 @@ NO_COORDINATOR = {14, 15, 16}
 #: The subscription whose changes show how far a broker has followed the controller.
 MARKER = "marker"
 
-T = typing.TypeVar("T")
-
 
 @dataclasses.dataclass(frozen=True)
 class IdOf:
@@ -39,7 +37,7 @@ class Request:
     to: int | str
 
 
-def until(what: str, attempt: typing.Callable[[], T | None]) -> T:
+def until[T](what: str, attempt: typing.Callable[[], T | None]) -> T:
     """Repeats `attempt` until it returns a true value, and returns this value."""
     return checks.until(what, attempt, DEADLINE_SECONDS, 0.2)
 

@@ -30,7 +30,7 @@ class Field:
     is_array: bool
     default: object
     #: The fields of the structure, if `kind` names one.
-    fields: list["Field"]
+    fields: list[Field]
     is_nullable: bool
     tag: int | None
 

@@ -63,10 +63,7 @@ def compare(clusters: dict[str, cluster.Cluster], parts: list[str], all_seeds: l
     print(f"result: {len(all_seeds)} seeds, {pair.sent} requests of {len(apis)} APIs, {len(codes - {0})} error codes, no unknown difference")
 
 
-T = typing.TypeVar("T")
-
-
-def for_seeds(part: str, seeds: dict[str, list[int]], run: typing.Callable[[int], T]) -> list[T]:
+def for_seeds[T](part: str, seeds: dict[str, list[int]], run: typing.Callable[[int], T]) -> list[T]:
     """Runs a part with each of its seeds. A failure says how it can be repeated."""
     results = []
     for seed in seeds[part]:

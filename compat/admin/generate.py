@@ -7,8 +7,6 @@ from . import values
 from .clusters import BROKER, GROUP, SUBSCRIPTION, TOPIC, IdOf, Request
 from .codec import Message
 
-T = typing.TypeVar("T")
-
 
 class Requests:
     """Draws requests from a seed. `factors` lets most of them fit the topics that exist."""
@@ -192,10 +190,10 @@ class Requests:
     def replicas(self, count: int) -> list[int]:
         return self.mostly(self.draw.sample([1, 2, 3], min(count, 3)), [], [1, 1], [2, 9], [-1], [3], [3, 1])
 
-    def some(self, make: typing.Callable[[], T]) -> list[T]:
+    def some[T](self, make: typing.Callable[[], T]) -> list[T]:
         return [make() for _ in range(self.draw.choice([1, 1, 1, 2, 3]))]
 
-    def mostly(self, usual: T, *unusual: T) -> T:
+    def mostly[T](self, usual: T, *unusual: T) -> T:
         return self.draw.choice(unusual) if self.rarely() else usual
 
     def rarely(self) -> bool:

@@ -26,7 +26,6 @@ EXPIRED = {22, 25, 47, 90, 110}
 
 #: Finds the broker for a request. Each attempt asks again.
 Route = Callable[[], int]
-T = typing.TypeVar("T")
 
 
 class Expired(Failed):
@@ -38,7 +37,7 @@ def repeat_if_expired(step: Callable[..., None], *arguments: object) -> None:
     checks.eventually(lambda: step(*arguments), DEADLINE_SECONDS, 1, tolerated=(Expired,))
 
 
-def until(what: str, condition: Callable[[], T | None]) -> T:
+def until[T](what: str, condition: Callable[[], T | None]) -> T:
     """Waits until `condition` returns a true value, and returns this value."""
     return checks.until(what, condition, DEADLINE_SECONDS, 0.5)
 

@@ -1,15 +1,12 @@
 """Conditions that end a suite if they do not hold, at once or after a deadline."""
 
 import time
-import typing
 from collections.abc import Callable
 
 from .tools import Failed
 
 #: The first pause of a wait. Pauses grow from here, so that a short wait ends early.
 PAUSE_SECONDS_MIN = 0.002
-
-T = typing.TypeVar("T")
 
 
 class NotYet(Failed):
@@ -27,7 +24,7 @@ def require_equal(what: str, found: object, expected: object) -> None:
     require(found == expected, f"{what}: expected {expected}, but found {found}")
 
 
-def eventually(
+def eventually[T](
     check: Callable[[], T],
     seconds: float,
     interval: float = 0.05,
@@ -50,7 +47,7 @@ def eventually(
         pause = min(1.5 * pause, interval)
 
 
-def until(
+def until[T](
     what: str,
     condition: Callable[[], T | None],
     seconds: float,

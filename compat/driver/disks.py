@@ -21,7 +21,7 @@ class Writes:
     size_bytes: int
     operations: int
 
-    def __sub__(self, earlier: "Writes") -> "Writes":
+    def __sub__(self, earlier: Writes) -> Writes:
         return Writes(self.size_bytes - earlier.size_bytes, self.operations - earlier.operations)
 
 
@@ -32,7 +32,7 @@ class Device:
     path: pathlib.Path
 
     @staticmethod
-    def below(folder: pathlib.Path) -> "Device":
+    def below(folder: pathlib.Path) -> Device:
         """Returns the device of the file system that holds `folder`."""
         number = folder.stat().st_dev
         path = pathlib.Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}")

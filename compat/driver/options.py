@@ -33,7 +33,7 @@ class Options:
     settings: dict[str, str]
 
     @classmethod
-    def decode(cls, text: str) -> "Options":
+    def decode(cls, text: str) -> Options:
         """Returns the options that `call` has passed to this process."""
         fields = json.loads(text)
         return cls(**fields | {name: pathlib.Path(fields[name]) for name in ("bin", "previous") if fields[name]})
@@ -59,7 +59,7 @@ class Options:
         command = [*prefix, python, "-u", "-P", "-m", "driver", function, encoded]
         tools.run(out, *command, cwd=None, timeout=timeout, PYTHONPATH=path, **variables)
 
-    def with_rounds(self, short: int, full: int) -> "Options":
+    def with_rounds(self, short: int, full: int) -> Options:
         """Returns these options with a suite's default for `--rounds`."""
         return dataclasses.replace(self, rounds=self.rounds or (full if self.full else short))
 

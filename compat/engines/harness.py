@@ -19,10 +19,8 @@ from . import isolation
 
 WAIT_SECONDS = 300
 
-T = typing.TypeVar("T")
 
-
-def until(what: str, condition: Callable[[], T | None]) -> T:
+def until[T](what: str, condition: Callable[[], T | None]) -> T:
     return checks.until(what, condition, WAIT_SECONDS, 1)
 
 

@@ -59,7 +59,7 @@ STORAGE_CLASS = {
     "allowVolumeExpansion": True,
 }
 #: The nodes by name.
-RUNNING: dict[str, "Node"] = {}
+RUNNING: dict[str, Node] = {}
 
 
 def node_address(number: int) -> str:

@@ -19,8 +19,6 @@ LOT_IDS = 20_000
 UPDATE_STRIDE = 25
 AMOUNT_MODULUS = 1_000_003
 
-K = typing.TypeVar("K", int, str)
-
 
 class Tally(typing.NamedTuple):
     """The events of one lot in one place."""
@@ -92,7 +90,7 @@ def of_streams(values: Mapping[str, str]) -> dict[int, Tally]:
     return tallies
 
 
-def compare(place: str, found: Mapping[K, object], expected: Mapping[K, object]) -> None:
+def compare[K: (int, str)](place: str, found: Mapping[K, object], expected: Mapping[K, object]) -> None:
     """Fails unless a place has exactly the expected lots or keys."""
     wrong = sorted(key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key))
     examples = "; ".join(f"{key} is {found.get(key)} instead of {expected.get(key)}" for key in wrong[:10])

@@ -28,7 +28,7 @@ class Field:
     tag: int | None
     default: str
     is_ignorable: bool
-    fields: list["Field"]
+    fields: list[Field]
 
 
 @dataclasses.dataclass

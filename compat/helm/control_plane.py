@@ -28,10 +28,8 @@ CONTROLLERS = (
     "persistentvolume-binder,pvc-protection"
 )
 
-T = typing.TypeVar("T")
 
-
-def until(what: str, condition: typing.Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
+def until[T](what: str, condition: typing.Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
     """Returns the first true result of `condition`."""
     return checks.until(what, condition, seconds, 0.1)
 

@@ -48,7 +48,7 @@ class Runtime:
         (self.root / "etc" / "resolv.conf").touch()
         (self.root / "etc" / "hosts").touch()
 
-    def start(self, inputs: PodInputs, container: Json, network: str, bundle: pathlib.Path) -> "Container":
+    def start(self, inputs: PodInputs, container: Json, network: str, bundle: pathlib.Path) -> Container:
         assert set(container) <= KNOWN_FIELDS, f"the stand-in lacks {set(container) - KNOWN_FIELDS}"
         bundle.mkdir(parents=True, exist_ok=True)
         aliases = inputs.pod["spec"].get("hostAliases", [])

@@ -5,8 +5,6 @@ published port. `sequences` repeats these steps for each module. `library` runs 
 Python.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import os
 import pathlib

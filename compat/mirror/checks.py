@@ -1,7 +1,6 @@
 """Comparisons, waits and steps with the deadline of these suites."""
 
 import itertools
-import typing
 from collections.abc import Callable, Iterable, Sequence
 
 from confluent_kafka import KafkaException  # type: ignore[import-not-found]
@@ -11,8 +10,6 @@ from driver import checks, tools
 DEADLINE_SECONDS = 120
 POLL_SECONDS = 0.1
 
-T = typing.TypeVar("T")
-
 
 def require_same_items(what: str, found: Sequence[object], expected: Sequence[object]) -> None:
     """Fails at the first difference between two long sequences."""
@@ -21,7 +18,7 @@ def require_same_items(what: str, found: Sequence[object], expected: Sequence[ob
             raise tools.Failed(f"{what}, item {place}: expected {other}, but found {one}")
 
 
-def eventually(check: Callable[[], T]) -> T:
+def eventually[T](check: Callable[[], T]) -> T:
     """Repeats a check until it passes, and returns its result. Fails with its last failure."""
     return checks.eventually(check, DEADLINE_SECONDS, POLL_SECONDS, tolerated=(tools.Failed, KafkaException, OSError))
 

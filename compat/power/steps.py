@@ -55,7 +55,7 @@ def run(options: Options, setup: Setup) -> str:
     return f"{len(rounds)} cuts each in a first start, under load and in a recovery; " + ", ".join(f"{count} {name}" for name, count in counts.items())
 
 
-def play_round(options: Options, site: Site, load: "Load", cut: Cut, survival_seconds: float) -> None:
+def play_round(options: Options, site: Site, load: Load, cut: Cut, survival_seconds: float) -> None:
     """Cuts the load and the recovery, and checks the state after the next start."""
     with load.running() as last_step:
         time.sleep(random.uniform(0, DELAY_SECONDS_MAX))

@@ -46,7 +46,7 @@ class Bucket:
     def delete(self, name: str) -> None:
         self._request("DELETE", self._path(name))
 
-    def copy(self, names: set[str], target: "Bucket") -> bool:
+    def copy(self, names: set[str], target: Bucket) -> bool:
         """Copies objects to another bucket, and returns whether none was missing."""
         contents = {name: self.get(name) for name in names}
         for name, content in contents.items():

@@ -50,7 +50,7 @@ class Stage:
         self._buckets += 1
         return Bucket(self._server, f"{self.name}-{self._buckets}")
 
-    def prepare(self, size: int, settings: dict[str, str] | None = None, bucket: Bucket | None = None) -> "Site":
+    def prepare(self, size: int, settings: dict[str, str] | None = None, bucket: Bucket | None = None) -> Site:
         """Returns a cluster with empty directories that is not started."""
         self._sites += 1
         bucket = bucket or self.bucket
@@ -61,14 +61,14 @@ class Stage:
             cluster = clusters.of_ailurus(self.program, wish, ["127.0.0.1"] * size, 1, sys.stdout)
         return self._stack.enter_context(Site(self.program, cluster, bucket))
 
-    def empty(self, size: int, settings: dict[str, str] | None = None, bucket: Bucket | None = None) -> "Site":
+    def empty(self, size: int, settings: dict[str, str] | None = None, bucket: Bucket | None = None) -> Site:
         """Returns a running cluster without topics."""
         site = self.prepare(size, settings, bucket)
         site.start()
         site.cluster.wait_formed()
         return site
 
-    def filled(self, size: int, settings: dict[str, str] | None = None, replicas: int | None = None) -> tuple["Site", Ledger]:
+    def filled(self, size: int, settings: dict[str, str] | None = None, replicas: int | None = None) -> tuple[Site, Ledger]:
         """Returns a running cluster whose records are only in the bucket, and their ledger."""
         site = self.empty(size, settings)
         site.create(TOPIC, replicas=replicas or min(size, 3))

@@ -71,7 +71,7 @@ class Entry(typing.NamedTuple):
     value: bytes | None
 
     @classmethod
-    def of(cls, message: typing.Any) -> "Entry":
+    def of(cls, message: typing.Any) -> Entry:
         """Returns the entry for a message that was delivered or consumed."""
         require(not message.error(), f"a client of {COMPACTED} got {message.error()}")
         return cls(message.partition(), message.offset(), message.timestamp()[1], message.key(), message.value())

@@ -17,7 +17,7 @@ class Refusal(NamedTuple):
     message: str
 
     @staticmethod
-    def of(response: requests.Response) -> "Refusal":
+    def of(response: requests.Response) -> Refusal:
         """Checks that a response is an error in the API's format."""
         assert response.status_code >= 400, f"{response.url} was not refused: {response.text[:500]}"
         error = response.json()["error"]

@@ -2,11 +2,8 @@
 
 import itertools
 from collections.abc import Callable
-from typing import TypeVar
 
 from driver import checks, tools
-
-T = TypeVar("T")
 
 #: A name that must appear on a page exactly as it is.
 MARKUP = "<img src=x onerror=alert(1)><b>\"ä'&amp;</b>/?#%"
@@ -21,7 +18,7 @@ def unique(prefix: str) -> str:
     return f"{prefix}-{next(_NUMBERS):04}"
 
 
-def eventually(condition: Callable[[], T], seconds: float = 20) -> T:
+def eventually[T](condition: Callable[[], T], seconds: float = 20) -> T:
     """Returns the first true value of `condition`. A failed assertion counts as false until the deadline."""
 
     def check() -> T:

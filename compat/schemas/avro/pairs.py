@@ -23,7 +23,7 @@ DEFAULTS: list[object] = [None, 0, "NaN", True, [], {"z": 1, "a": 2}]
 @dataclasses.dataclass(eq=False)
 class Field:
     name: str
-    type: "Type"
+    type: Type
     attributes: dict[str, typing.Any]
 
 
@@ -32,7 +32,7 @@ class Type:
     kind: str
     full_name: str = ""
     #: The items of an array, the values of a map, or the branches of a union.
-    parts: list["Type"] = dataclasses.field(default_factory=list)
+    parts: list[Type] = dataclasses.field(default_factory=list)
     fields: list[Field] = dataclasses.field(default_factory=list)
     attributes: dict[str, typing.Any] = dataclasses.field(default_factory=dict)
 

@@ -37,7 +37,7 @@ class Endpoint:
     def url(self) -> str:
         return f"http://{self.address}"
 
-    def send(self, method: str, path: str, body: object = None) -> "Pending":
+    def send(self, method: str, path: str, body: object = None) -> Pending:
         """Sends a request on a new connection, and does not wait for the response."""
         headers = {"Content-Type": MEDIA_TYPE}
         if self.user:

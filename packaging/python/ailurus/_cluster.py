@@ -1,7 +1,5 @@
 """Starts and stops the brokers of a test."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os
@@ -15,11 +13,8 @@ from ._errors import Error, StartError
 from ._process import STOP_SECONDS, Process
 from ._program import find_program
 
-if typing.TYPE_CHECKING:
-    from typing import Self
-
 #: Settings of a broker, by their names in docs/reference/settings.md.
-Settings = Mapping[str, typing.Union[str, int, float, bool, "os.PathLike[str]"]]
+Settings = Mapping[str, str | int | float | bool | os.PathLike[str]]
 
 #: Variables with these prefixes are meant for other brokers, for clients or for a service manager.
 FOREIGN_VARIABLES = ("AILURUS_", "KAFKA_", "CLUSTER_ID", "NOTIFY_SOCKET")
@@ -108,7 +103,7 @@ class Cluster:
         if code not in EXPECTED_CODES:
             raise Error(f"ailurus failed with exit code {code}:\n{self.log()}")
 
-    def __enter__(self) -> Self:
+    def __enter__(self) -> typing.Self:
         return self
 
     def __exit__(self, *_: object) -> None:

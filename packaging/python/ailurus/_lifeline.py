@@ -5,8 +5,6 @@ end of its input, provided that no other process has a copy of the write end. `e
 copy, and a handler in this module closes it after a `fork` without `exec`.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import threading

@@ -4,8 +4,6 @@ The process has a session of its own. Ctrl-C and signals for the caller's proces
 not reach it, and it can remove its data after the caller has been killed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import selectors

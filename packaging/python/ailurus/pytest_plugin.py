@@ -3,8 +3,6 @@
 pytest loads this module for every run. No hook runs for a test until a fixture has started brokers.
 """
 
-from __future__ import annotations
-
 import contextlib
 import typing
 from collections.abc import Generator, Iterator
@@ -113,7 +111,7 @@ class _Reporter:
             pytest.fail(f"the mark `ailurus` cannot change the shared {' and '.join(used)}; {remedy}", pytrace=False)
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, typing.Any, None]:
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, typing.Any]:
         report: pytest.TestReport = (yield).get_result()
         if report.failed:
             for name, cluster in self._used_by(item).items():

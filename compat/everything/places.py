@@ -10,7 +10,7 @@ from tables import programs
 from upgrade.fleet import say
 
 from . import clients, ledger
-from .ledger import AMOUNT_MODULUS, LOT_IDS, PARTITIONS, UPDATE_STRIDE, K, Tally
+from .ledger import AMOUNT_MODULUS, LOT_IDS, PARTITIONS, UPDATE_STRIDE, Tally
 from .sites import (
     EVENTS,
     IN_TIER,
@@ -33,7 +33,7 @@ TALLY_QUERY = f"""
 VALUES_QUERY = "SELECT decode(key), decode(value) FROM iceberg_scan('{}')"
 
 
-def compare(place: str, found: Mapping[K, object], expected: Mapping[K, object]) -> None:
+def compare[K: (int, str)](place: str, found: Mapping[K, object], expected: Mapping[K, object]) -> None:
     ledger.compare(place, found, expected)
     say(f"{place}: all {len(expected)} entries are right")
 

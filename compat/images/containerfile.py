@@ -33,7 +33,7 @@ def make_bases(program: str) -> None:
     run(*BUILDAH, "copy", "--chmod=755", base, WORK / "cargo", "/usr/local/bin/cargo")
     run(*BUILDAH, "copy", base, program, "/program")
     run(*BUILDAH, "config", "--env=PATH=/usr/local/bin:/usr/sbin:/usr/bin:/toolchain/bin", base)
-    run(*BUILDAH, "commit", base, "docker.io/library/rust:1.95-bookworm")
+    run(*BUILDAH, "commit", base, "docker.io/library/rust:1.100-bookworm")
 
 
 def main(options: Options) -> None:

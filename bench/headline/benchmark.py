@@ -7,7 +7,7 @@
     cargo xtask bench headline --quick         tiny sizes: shows that the benchmark works
 
 With --quick or --ours, the results go to target/headline. The run needs root for control groups, Go,
-Java 17, Maven, and 15 GB of disk. bench/README.md describes the figures.
+Java 25, Maven, and 15 GB of disk. bench/README.md describes the figures.
 """
 
 import argparse

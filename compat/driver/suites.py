@@ -80,7 +80,6 @@ class JavaSuite(Suite):
     """The Java client: compat/java/Suite.java."""
 
     def prepare(self, out: typing.TextIO) -> None:
-        tools.need_program(out, "javac", "openjdk-17-jdk-headless")
         tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
         tools.javac(out, sorted((tools.COMPAT / "java").glob("*.java")), tools.CACHE / "java", tools.CACHE / "java-suite")
 
@@ -147,7 +146,6 @@ class LibrdkafkaSuite(Suite):
 
     def prepare(self, out: typing.TextIO) -> None:
         tools.maven(out, tools.COMPAT / "java", tools.CACHE / "java")
-        tools.need_program(out, "javac", "openjdk-17-jdk-headless")
         librdkafka.build(out)
         librdkafka.build_java(tools.CACHE / "java", out)
 

@@ -2,10 +2,12 @@
 suite.
 """
 
+import functools
 import hashlib
 import importlib.util
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -20,6 +22,8 @@ CACHE = (TARGET / "compat").resolve()
 LOGS = CACHE / "logs"
 LOGS.mkdir(parents=True, exist_ok=True)
 
+#: The oldest version of Java that the suites support.
+JAVA_VERSION = 25
 #: The JVM, with flags for a short run.
 JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 JAVAC = ["javac", *(f"-J{flag}" for flag in JAVA[1:])]
@@ -101,6 +105,18 @@ def need_library(out: typing.TextIO, header: str, package: str) -> None:
     run(out, "apt-get", "install", "-y", "--no-install-recommends", package)
 
 
+@functools.cache
+def need_java() -> None:
+    """Fails unless PATH has a JDK of at least `JAVA_VERSION`. Debian 12 has no package to install."""
+    for program in ("java", "javac"):
+        path = shutil.which(program)
+        said = subprocess.run([path, "-version"], capture_output=True, text=True, timeout=120) if path else None
+        found = said and re.search(r'^(?:javac |\w+ version ")(\d+)', said.stdout + said.stderr, re.MULTILINE)
+        if not found or int(found[1]) < JAVA_VERSION:
+            problem = f"{path} has version {found[1]}" if found else f"PATH has no {program} that works"
+            raise Failed(f"Java {JAVA_VERSION} or later is required, but {problem}; install a JDK, such as Temurin or conda-forge's openjdk")
+
+
 def python(out: typing.TextIO) -> pathlib.Path:
     """Returns the interpreter of a virtual environment with the Python clients."""
     venv = CACHE / "venv"
@@ -137,17 +153,20 @@ def _make_light_venv(out: typing.TextIO, venv: pathlib.Path, packages: list[str]
 
 def maven(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None:
     """Copies the jars that a pom.xml names to one folder."""
-    need_program(out, "mvn", "maven")
+    need_java()
+    if not shutil.which("mvn"):
+        raise Failed("Maven 3.10 or later is required, but PATH has no mvn")
     pom = project / "pom.xml"
-    goal = "dependency:copy-dependencies"
+    # In the phase `validate`, compat/pom.xml checks the version of Maven.
+    goals = ["validate", "dependency:copy-dependencies"]
     options = ["-DincludeScope=runtime", f"-DoutputDirectory={into}"]
     jvm = " ".join([*JAVA[1:], os.environ.get("MAVEN_OPTS", "")])
-    once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, goal, *options, MAVEN_OPTS=jvm))
+    once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, *goals, *options, MAVEN_OPTS=jvm))
 
 
 def javac(out: typing.TextIO, sources: list[pathlib.Path], jars: pathlib.Path, into: pathlib.Path, *flags: str) -> None:
     """Compiles Java files that use the jars in a folder."""
-    need_program(out, "javac", "openjdk-17-jdk-headless")
+    need_java()
     inputs = "".join(source.read_text() for source in sources)
     once(out, into, inputs, lambda: run(out, *JAVAC, "-proc:none", *flags, "-cp", f"{jars}/*", "-d", into, *sources))
 

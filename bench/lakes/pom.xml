@@ -2,9 +2,14 @@
 <!-- Kafka Connect with Iceberg's sink, from their published jars. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../compat/pom.xml</relativePath>
+  </parent>
   <groupId>ailurus.bench</groupId>
   <artifactId>iceberg-sink</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <properties>
     <iceberg>1.12.0</iceberg>
@@ -28,23 +33,23 @@
     <dependency>
       <groupId>org.apache.kafka</groupId>
       <artifactId>connect-runtime</artifactId>
-      <version>4.3.1</version>
+      <version>4.4.0</version>
     </dependency>
     <dependency>
       <groupId>org.apache.hadoop</groupId>
       <artifactId>hadoop-client-runtime</artifactId>
-      <version>3.4.2</version>
+      <version>3.5.0</version>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>2.0.18</version>
+      <version>2.0.20</version>
     </dependency>
     <!-- Only its class AvroData is used, which maps Avro to Connect's data. -->
     <dependency>
       <groupId>io.apicurio</groupId>
       <artifactId>apicurio-registry-utils-converter</artifactId>
-      <version>2.6.13.Final</version>
+      <version>3.2.5</version>
       <exclusions>
         <exclusion>
           <groupId>*</groupId>

@@ -2,12 +2,17 @@
 <!-- MirrorMaker 2, from its published jars. connect-mirror 4.4.0 could not be resolved, so this is the nearest version. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../compat/pom.xml</relativePath>
+  </parent>
   <groupId>ailurus.bench</groupId>
   <artifactId>mirror-maker</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <kafka>4.3.1</kafka>
+    <kafka>4.3.2</kafka>
   </properties>
   <dependencies>
     <dependency>

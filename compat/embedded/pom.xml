@@ -3,9 +3,13 @@
      Those of Streams are published only for 4.3.1, and those of MirrorMaker not for 4.4.0. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>ailurus.compat</groupId>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../pom.xml</relativePath>
+  </parent>
   <artifactId>embedded</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <properties>
     <kafka>4.3.1</kafka>
@@ -85,12 +89,12 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
-      <version>5.14.3</version>
+      <version>6.1.3</version>
     </dependency>
     <dependency>
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-launcher</artifactId>
-      <version>1.14.3</version>
+      <version>6.1.3</version>
     </dependency>
     <dependency>
       <groupId>org.hamcrest</groupId>
@@ -100,7 +104,7 @@
     <dependency>
       <groupId>org.mockito</groupId>
       <artifactId>mockito-junit-jupiter</artifactId>
-      <version>5.20.0</version>
+      <version>5.25.0</version>
     </dependency>
     <dependency>
       <groupId>org.apache.httpcomponents</groupId>
@@ -110,18 +114,18 @@
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-slf4j-impl</artifactId>
-      <version>2.25.5</version>
+      <version>2.26.1</version>
     </dependency>
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
       <artifactId>log4j-core</artifactId>
-      <version>2.25.5</version>
+      <version>2.26.1</version>
     </dependency>
     <!-- The tests with TLS make their certificates with this library. -->
     <dependency>
       <groupId>org.bouncycastle</groupId>
       <artifactId>bcpkix-jdk18on</artifactId>
-      <version>1.80</version>
+      <version>1.87</version>
     </dependency>
   </dependencies>
 </project>

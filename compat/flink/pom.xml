@@ -1,10 +1,15 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Flink with its connector for Kafka, from their published jars. -->
+<!-- Flink with its connector for Kafka, from their published jars. Flink has the minor version
+     for which the latest connector is built. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>ailurus.compat</groupId>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../pom.xml</relativePath>
+  </parent>
   <artifactId>flink</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

@@ -2,9 +2,13 @@
 <!-- The libraries with which Confluent's registry reads schemas, and the files of protovalidate. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>ailurus.compat</groupId>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../pom.xml</relativePath>
+  </parent>
   <artifactId>schema-oracles</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
@@ -15,7 +19,7 @@
     <dependency>
       <groupId>com.github.erosb</groupId>
       <artifactId>everit-json-schema</artifactId>
-      <version>1.14.6</version>
+      <version>1.14.8</version>
     </dependency>
     <dependency>
       <groupId>build.buf</groupId>

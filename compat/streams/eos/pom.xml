@@ -2,9 +2,13 @@
 <!-- Kafka Streams 4.0 with EosTestDriver, which the test jar of 4.4 no longer contains. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>ailurus.compat</groupId>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../pom.xml</relativePath>
+  </parent>
   <artifactId>streams-eos</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

@@ -1,9 +1,14 @@
 <!-- Iceberg's runtime for Spark. Spark itself comes from PyPI. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>ailurus.compat</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../pom.xml</relativePath>
+  </parent>
   <groupId>compat</groupId>
   <artifactId>tables-spark</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.apache.iceberg</groupId>

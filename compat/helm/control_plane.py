@@ -58,7 +58,9 @@ def issue(folder: pathlib.Path, subject: str, names: list[str]) -> None:
     """Writes `ca.crt`, `tls.crt` and `tls.key`. Each name begins with `DNS:` or `IP:`."""
     folder.mkdir(parents=True)
     new = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "90"]
-    run(*new, "-subj", "/CN=authority", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
+    # Python refuses an authority without this extension.
+    usage = ["-addext", "keyUsage=critical,keyCertSign,cRLSign"]
+    run(*new, *usage, "-subj", "/CN=authority", "-keyout", folder / "ca.key", "-out", folder / "ca.crt")
     new += ["-addext", f"subjectAltName={','.join(names)}", "-addext", "basicConstraints=CA:FALSE"]
     signer = ["-CA", folder / "ca.crt", "-CAkey", folder / "ca.key"]
     run(*new, *signer, "-subj", subject, "-keyout", folder / "tls.key", "-out", folder / "tls.crt")

@@ -13,7 +13,6 @@ import hashlib
 import json
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import sys
@@ -25,12 +24,12 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORKSPACES = [("ailurus", ".", "target"), ("fuzz", "fuzz", "fuzz/target"), ("rdkafka", "compat/rdkafka", "target/rdkafka")]
 #: These files change how C libraries are compiled, and Cargo does not know them.
 C_SETTINGS = [".ci/bin/cc", "compat/librdkafka/quick.mk"]
-#: Cargo names all files and folders of one compilation with the same hash.
-UNIT = re.compile(r"(?P<name>.+)-(?P<hash>[0-9a-f]{16})(\..+)?")
+#: In a profile, each compilation and each run of a build script has a folder `build/PACKAGE/HASH`.
+FINGERPRINTS = "build/*/*/fingerprint"
 #: The file in a cached profile that has the `Units`.
 INDEX = "units.json"
 
-#: For the hash of each compilation, the checksum of each of its sources. A published crate lists none.
+#: For the folder of each compilation, the checksum of each of its sources. A published crate lists none.
 Units = dict[str, dict[str, str]]
 
 
@@ -72,13 +71,16 @@ class Workspace:
         """Returns the compilations that another checkout can use."""
         packages = tomllib.loads((self.source / "Cargo.lock").read_text())["package"]
         published = {each["name"] for each in packages} - {each["name"] for each in packages if "source" not in each}
-        lists = {unit["hash"]: path for path, unit in units_in(profile / "deps") if path.suffix == ".d"}
         units: Units = {}
-        for fingerprint, unit in units_in(profile / ".fingerprint"):
-            if unit["name"] in published:
-                units[unit["hash"]] = {}
-            elif unit["hash"] in lists and (sums := self._sources(lists[unit["hash"]], fingerprint)):
-                units[unit["hash"]] = sums
+        for fingerprint in profile.glob(FINGERPRINTS):
+            folder = fingerprint.parent
+            unit = str(folder.relative_to(profile))
+            # The output of a build script does not come from rustc, and does not list its sources.
+            dep_info = None if (folder / "run").exists() else next(folder.glob("out/*.d"), None)
+            if folder.parent.name in published:
+                units[unit] = {}
+            elif dep_info and (sums := self._sources(dep_info, fingerprint)):
+                units[unit] = sums
         return units
 
     def _sources(self, dep_info: pathlib.Path, fingerprint: pathlib.Path) -> dict[str, str] | None:
@@ -109,10 +111,9 @@ def copy(profile: pathlib.Path, to: pathlib.Path, units: Units, renewed_at: int 
     partial, replaced = to.with_suffix(".partial"), to.with_suffix(".replaced")
     for leftover in (partial, replaced):
         shutil.rmtree(leftover, ignore_errors=True)
-    for part in ("deps", "build", ".fingerprint"):
-        (partial / part).mkdir(parents=True)
-        if paths := [path for path, unit in units_in(profile / part) if unit["hash"] in units and path.suffix != ".o"]:
-            subprocess.run(["cp", "--archive", "--target-directory", partial / part, *paths], check=True)
+    partial.mkdir(parents=True)
+    for unit in units:
+        shutil.copytree(profile / unit, partial / unit, symlinks=True, ignore=shutil.ignore_patterns("*.rcgu.o"))
     (partial / INDEX).write_text(json.dumps(units))
     if renewed_at is not None:
         renew(partial, renewed_at)
@@ -134,13 +135,8 @@ def renew(profile: pathlib.Path, now_ns: int) -> None:
 
 def profiles_in(target: pathlib.Path) -> list[pathlib.Path]:
     """Returns the relative paths of the profiles in a target folder, including those of a named platform."""
-    found = [*target.glob("*/.fingerprint"), *target.glob("*-linux-*/*/.fingerprint")]
-    return [each.parent.relative_to(target) for each in found if not each.parent.suffix]
-
-
-def units_in(folder: pathlib.Path) -> list[tuple[pathlib.Path, re.Match[str]]]:
-    """Returns the entries of a folder that belong to a compilation."""
-    return [(path, unit) for path in folder.glob("*") if (unit := UNIT.fullmatch(path.name))]
+    found = [*target.glob("*/"), *target.glob("*-linux-*/*/")]
+    return [each.relative_to(target) for each in found if not each.suffix and any(each.glob(FINGERPRINTS))]
 
 
 def main() -> None:

@@ -69,7 +69,7 @@ class Checkouts(unittest.TestCase):
 
     def test_a_crate_that_is_older_than_its_dependency_is_compiled(self):
         first = self.root / "first"
-        for library in first.glob("target/debug/deps/libthe_other-*"):
+        for library in first.glob("target/debug/build/the-other/*/out/libthe_other-*"):
             library.touch()
         Workspace(first, first / "target", self.root / "cache", b"").save()
         self.assertEqual(self.run_in("second"), ["own"])

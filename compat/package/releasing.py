@@ -182,7 +182,7 @@ def copies_name_their_commit(repository: Folder, place: pathlib.Path) -> None:
     repository.run("git", "clone", "--depth", "1", repository.path.as_uri(), shallow)
     shutil.copytree(shallow, inner, ignore=shutil.ignore_patterns(".git"))
     # Running the compiled script is much faster than a build for each case.
-    script = next(repository.path.glob("target/release/build/ailurus-*/build-script-build"))
+    script = next(repository.path.glob("target/release/build/ailurus*/*/out/build_script_build"))
     for sources, env, line in [
         (shallow, {}, f"BUILT_COMMIT={repository.head()}"),
         (shallow, {"BUILD_AILURUS_COMMIT": ""}, f"BUILT_COMMIT={repository.head()}"),

@@ -1,14 +1,13 @@
 module ailurus/bench/franz
 
-go 1.25.0
+go 1.27.0
 
 require (
-	github.com/twmb/franz-go v1.21.0
-	github.com/twmb/franz-go/pkg/kmsg v1.13.1
+	github.com/twmb/franz-go v1.22.6
+	github.com/twmb/franz-go/pkg/kmsg v1.15.3
 )
 
 require (
-	github.com/klauspost/compress v1.18.5 // indirect
-	github.com/pierrec/lz4/v4 v4.1.26 // indirect
-	golang.org/x/crypto v0.50.0 // indirect
+	github.com/klauspost/compress v1.21.1 // indirect
+	github.com/pierrec/lz4/v4 v4.2.1 // indirect
 )

@@ -100,11 +100,17 @@ class ClickHouse(Reader):
         settings = "catalog_type = 'rest', warehouse = 'lake', vended_credentials = false"
         settings += f", auth_header = 'Authorization: Bearer {token}'" if token else ""
         self.session.query(f"CREATE DATABASE {self.database} ENGINE = DataLakeCatalog('{url}/v1') SETTINGS {settings}")
+        # At its exit, ClickHouse asks the catalog of each attached database, and waits long for one that has stopped.
+        self.session.query(f"DETACH DATABASE {self.database}")
 
     def rows(self, table: str, where: str | None = None, columns: str = "*") -> list[Row]:
         # ClickHouse does not accept a zone in the literal of a time.
         where = where and where.replace("+00:00'", "'")
-        result = self.session.query(_select(f'{self.database}."{table}"', where, columns), "Arrow").bytes()
+        self.session.query(f"ATTACH DATABASE {self.database}")
+        try:
+            result = self.session.query(_select(f'{self.database}."{table}"', where, columns), "Arrow").bytes()
+        finally:
+            self.session.query(f"DETACH DATABASE {self.database}")
         return list(pyarrow.ipc.open_file(result).read_all().to_pylist()) if result else []
 
 

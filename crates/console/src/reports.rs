@@ -75,9 +75,9 @@ async fn ask<R: BrokerQuestion>(shard: Rc<ConsoleShard>, broker: NodeId, call: B
     let called = rt::timeout(ANSWER_TIME_MAX, shard.relay().calls().call(broker, Channel::Console, &call));
     let response = called.await.map_err(|_| format!("broker {broker} has not answered in time"))?;
     let answer = postcard::from_bytes(&response.map_err(|error| error.to_string())?);
-    answer.map_err(|error| format!("the answer of broker {broker} cannot be read: {error}"))
+    answer.map_err(|error| format!("the answer of broker {broker} cannot be read: {error:?}"))
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("questions and answers are plain data")
+    postcard::to_vec(value).expect("questions and answers are plain data")
 }

@@ -201,5 +201,5 @@ async fn join_all<T: 'static>(futures: Vec<LocalBoxFuture<T>>) -> Vec<T> {
 }
 
 fn encode(value: &impl Serialize) -> Content {
-    Content::head(postcard::to_allocvec(value).expect("messages are plain data"))
+    Content::head(postcard::to_vec(value).expect("messages are plain data"))
 }

@@ -83,7 +83,8 @@ async fn ask_all(cluster: &TieringShard) -> ClusterTiers {
             }
             let report = match cluster.reachable_peers().get(&leader) {
                 Some(peer) => call(peer, StoreQuery::Tiers(part.to_vec()), ANSWER_TIME_MAX).await.ok(),
-                None => Some(of_broker(cluster, part.to_vec()).await).filter(|_| leader == cluster.node()),
+                None if leader == cluster.node() => Some(of_broker(cluster, part.to_vec()).await),
+                None => None,
             };
             let Some(TierReport { partitions, failure }) = report else { break };
             tiers.partitions.extend(partitions);

@@ -60,7 +60,7 @@ struct StreamThread<'a> {
 
 /// Runs one member after the other, until the task is dropped. Those of odd slots are static.
 pub(super) async fn run(context: Context, board: Rc<GroupsBoard>, slot: usize) {
-    for life in 0_u32.. {
+    for life in 0..u32::MAX {
         let id = format!("member-{slot}-{life}");
         let thread = StreamThread {
             board: &board,

@@ -149,7 +149,7 @@ impl Module {
             return 0;
         }
         let mut path = vec![code[0].to_owned()];
-        let more = code[1..].chunks_exact(2).take_while(|pair| pair[0] == "::" && is_name(pair[1]));
+        let more = code[1..].as_chunks::<2>().0.iter().take_while(|pair| pair[0] == "::" && is_name(pair[1]));
         path.extend(more.map(|pair| pair[1].to_owned()));
         let length = path.len();
         self.paths.insert(path);

@@ -96,7 +96,7 @@ fn parse_in_utc(text: &str) -> Option<jiff::Timestamp> {
     // be refused, not read without its zone.
     let is_bare = text.bytes().all(|b| b.is_ascii_digit() || b"-:.Tt ".contains(&b)) && text.matches('-').count() == 2;
     let civil = text.parse::<jiff::civil::DateTime>().ok().filter(|_| is_bare)?;
-    civil.to_zoned(jiff::tz::TimeZone::UTC).ok().map(|zoned| zoned.timestamp())
+    jiff::tz::Offset::UTC.to_timestamp(civil).ok()
 }
 
 /// Formats a time as `2026-01-31T12:00:00.123Z`, or as the plain number if it is outside the

@@ -155,7 +155,7 @@ impl Client {
 
     /// Returns the obstacle that ends a connection attempt when `node` becomes unreachable.
     pub(super) fn reachability_of(&self, node: i32) -> Obstacle<'_> {
-        let watch = Some(&self.0.watch).filter(|_| self.0.config.watches_cluster)?;
+        let watch = self.0.config.watches_cluster.then_some(&self.0.watch)?;
         Some(Box::pin(async move {
             watch.changed.until(|| watch.abandoned.borrow().contains(&node).then_some(())).await;
             ClientError::Lost { peer: format!("broker {node}"), why: "it is unreachable".to_owned() }

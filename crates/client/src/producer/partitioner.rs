@@ -14,12 +14,11 @@ fn murmur2(bytes: &[u8]) -> u32 {
     const SEED: u32 = 0x9747_b28c;
     const MIX: u32 = 0x5bd1_e995;
     let mut hash = SEED ^ bytes.len() as u32;
-    let mut words = bytes.chunks_exact(4);
-    for word in &mut words {
-        let word = u32::from_le_bytes(word.try_into().expect("chunks of four")).wrapping_mul(MIX);
+    let (words, rest) = bytes.as_chunks();
+    for word in words {
+        let word = u32::from_le_bytes(*word).wrapping_mul(MIX);
         hash = hash.wrapping_mul(MIX) ^ (word ^ (word >> 24)).wrapping_mul(MIX);
     }
-    let rest = words.remainder();
     if !rest.is_empty() {
         let tail = rest.iter().rev().fold(0u32, |tail, byte| (tail << 8) | u32::from(*byte));
         hash = (hash ^ tail).wrapping_mul(MIX);

@@ -142,7 +142,7 @@ pub(crate) fn check_growth(state: &ClusterState, name: &str) -> Result<(), Topic
 
 /// Returns the digest by which a mirror remembers an ACL.
 pub fn acl_digest(acl: &Acl) -> u64 {
-    ailurus_security::sealed::digest(&postcard::to_allocvec(acl).expect("an ACL is plain data"))
+    ailurus_security::sealed::digest(&postcard::to_vec(acl).expect("an ACL is plain data"))
 }
 
 /// Returns the changes that carry out `order`. A topic that it creates gets the id `new_id`.

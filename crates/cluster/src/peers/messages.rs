@@ -211,7 +211,7 @@ pub struct ReplicaPosition {
 
 /// Encodes a request or a response.
 pub fn encode(value: &impl Serialize) -> Content {
-    Content::head(postcard::to_allocvec(value).expect("messages are plain data"))
+    Content::head(postcard::to_vec(value).expect("messages are plain data"))
 }
 
 /// Sends a request, and waits at most `time_max` for its response.
@@ -232,5 +232,5 @@ pub(crate) async fn call<T: DeserializeOwned>(
         return Err(CallError::Unserved);
     }
     postcard::from_bytes(&response.head)
-        .map_err(|error| CallError::Unanswered(format!("the response is not valid: {error}")))
+        .map_err(|error| CallError::Unanswered(format!("the response is not valid: {error:?}")))
 }

@@ -147,6 +147,6 @@ mod tests {
         let mut largest = progress(1 << 62, &[(1, 200); RUNS_MAX - 1]);
         largest.runs.push(ProgressRun { length: 1 << 61, mark: DeliveryMark::COMPLETE });
         assert!(largest.is_valid());
-        assert!(postcard::to_allocvec(&largest).unwrap().len() <= PROGRESS_BYTES_MAX as usize);
+        assert!(postcard::to_vec(&largest).unwrap().len() <= PROGRESS_BYTES_MAX as usize);
     }
 }

@@ -178,7 +178,7 @@ impl RelayCalls {
 
 /// Returns `head` in the encoding of postcard, and then `rest`.
 pub(super) fn encode(head: &impl Serialize, rest: &[u8]) -> Bytes {
-    let mut bytes = postcard::to_allocvec(head).expect("heads are plain data");
+    let mut bytes = postcard::to_vec(head).expect("heads are plain data");
     bytes.extend_from_slice(rest);
     bytes.into()
 }

@@ -142,7 +142,7 @@ impl BrokerFetcher {
     }
 
     fn reader<'a>(&'a self, copy: &'a PartitionCopy, leader_epoch: i32) -> SourceReader<'a> {
-        let gate = Some(&self.shared.gate).filter(|_| self.shared.bytes_per_second.get() > 0);
+        let gate = (self.shared.bytes_per_second.get() > 0).then_some(&self.shared.gate);
         SourceReader { client: &self.client, gate, topic: &copy.topic, index: copy.index(), leader_epoch }
     }
 

@@ -75,8 +75,8 @@ impl ShardCopies {
         let of_memory = settings.memory_bytes.map_or(u64::MAX, |bytes| bytes as u64) / u64::from(rt::shard_count());
         let default = (of_memory / FETCH_PART).clamp(FETCH_BYTES.0, FETCH_BYTES.1);
         let share = settings.mirror_fetch_bytes.map_or(default, |bytes| bytes as u64) / self.fetchers.get().max(1);
-        let allowed =
-            Some(self.bytes_per_second.get() / FETCHES_PER_SECOND).filter(|_| self.bytes_per_second.get() > 0);
+        let rate = self.bytes_per_second.get();
+        let allowed = (rate > 0).then_some(rate / FETCHES_PER_SECOND);
         allowed.map_or(share, |allowed| allowed.min(share)).max(FETCH_BYTES_MIN) as i32
     }
 }

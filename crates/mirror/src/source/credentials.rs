@@ -77,8 +77,8 @@ pub(crate) fn seal(given: &SourceCredentials, settings: &BrokerConfig, level: Fo
     let key = key(settings).filter(|_| tls.is_some() || login.is_some());
     let stored = StoredCredentials { tls, login };
     let plain = match listed {
-        Some(listed) => postcard::to_allocvec(&(stored, listed)),
-        None => postcard::to_allocvec(&stored),
+        Some(listed) => postcard::to_vec(&(stored, listed)),
+        None => postcard::to_vec(&stored),
     };
     let plain = Zeroizing::new(plain.expect("it is plain data"));
     if plain.len() > BYTES_MAX {
@@ -145,7 +145,7 @@ pub(super) async fn open(
 }
 
 fn decode(plain: &[u8]) -> Result<(Option<StoredTls>, Option<LoginPlan>), String> {
-    let incomplete = |_: postcard::Error| "the credentials are incomplete";
+    let incomplete = |_| "the credentials are incomplete";
     let (StoredCredentials { tls, login }, rest) = postcard::take_from_bytes(plain).map_err(incomplete)?;
     let Some((name, user, secret)) = login else { return Ok((tls, None)) };
     let plan = if name == names::LISTED_MECHANISM {

@@ -39,7 +39,7 @@ impl SpaceLimit {
     /// Adds `bytes` to the count. Returns ENOSPC if that would exceed the limit.
     pub(crate) fn reserve(&self, bytes: u64) -> io::Result<()> {
         let grow = |used: u64| used.checked_add(bytes).filter(|used| *used <= self.max);
-        match self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grow) {
+        match self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, grow) {
             Ok(_) => Ok(()),
             Err(_) => Err(io::Error::from_raw_os_error(ENOSPC)),
         }
@@ -47,14 +47,14 @@ impl SpaceLimit {
 
     /// Adds `bytes` that already exist to the count, even beyond the limit.
     pub(crate) fn add(&self, bytes: u64) {
-        _ = self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| Some(used.saturating_add(bytes)));
+        _ = self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, |used| Some(used.saturating_add(bytes)));
     }
 
     /// Subtracts `bytes` from the count.
     pub(crate) fn release(&self, bytes: u64) {
         // The count saturates at zero, because it may be inexact: two handles that grow a file at
         // the same time count it twice, and files may be removed without this crate.
-        _ = self.used.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |used| Some(used.saturating_sub(bytes)));
+        _ = self.used.try_update(Ordering::Relaxed, Ordering::Relaxed, |used| Some(used.saturating_sub(bytes)));
     }
 
     /// Returns the limit in bytes.

@@ -68,7 +68,7 @@ impl CountedConnection {
 /// Increments `count`, unless it is `most` or more. This is one atomic step, so two shards cannot
 /// both take the last place.
 fn take_place(count: &AtomicUsize, most: usize) -> bool {
-    count.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count < most).then_some(count + 1)).is_ok()
+    count.try_update(Ordering::Relaxed, Ordering::Relaxed, |count| (count < most).then_some(count + 1)).is_ok()
 }
 
 impl Drop for CountedConnection {

@@ -130,11 +130,8 @@ fn run_shards(config: RuntimeConfig, main: Box<dyn FnOnce() -> LocalBoxFuture<()
         let first = if id == 0 { main.take() } else { None };
         let thread = start_thread_on(None, &format!("shard-{id}"), move || birth.live(first))
             .map_err(|source| RuntimeError::Thread { shard: id as u16, source });
-        match thread {
-            Ok(thread) => threads.push((thread, go)),
-            // The threads that were already started see their channel close, and end.
-            Err(error) => return Err(error),
-        }
+        // After an error, the threads that were already started see their channel close, and end.
+        threads.push((thread?, go));
     }
     drop(ready);
     for _ in 0..shards {

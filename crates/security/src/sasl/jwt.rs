@@ -10,11 +10,10 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::Algorithm::{self, ES256, ES384, EdDSA, PS256, PS384, PS512, RS256, RS384, RS512};
-use jsonwebtoken::DecodingKey;
 use serde_json::Value;
 
 use super::failure::Failure;
+use super::jwk::{self, VerificationKey};
 use crate::capacity::NameLimit;
 use crate::users::check_name;
 
@@ -31,12 +30,6 @@ const MALFORMED: Failure = Failure::Token("the token is not a signed JWT");
 #[derive(Default)]
 pub struct KeySet {
     keys: Vec<VerificationKey>,
-}
-
-struct VerificationKey {
-    id: Option<String>,
-    algorithms: Vec<Algorithm>,
-    public: DecodingKey,
 }
 
 impl KeySet {
@@ -71,51 +64,26 @@ impl KeySet {
         if header.get("crit").is_some() {
             return Err(Failure::Token("the token needs an extension that is not supported"));
         }
-        let algorithm = header["alg"].as_str().and_then(|name| name.parse().ok());
+        let algorithm = header["alg"].as_str().filter(|name| jwk::is_supported(name));
         let algorithm = algorithm.ok_or(Failure::Token("the token is unsigned, or its algorithm is not supported"))?;
         let key = self.key(header["kid"].as_str(), algorithm)?;
-        match jsonwebtoken::crypto::verify(signature, signed.as_bytes(), &key.public, algorithm) {
-            Ok(true) => object(claims).ok_or(MALFORMED),
+        match URL_SAFE_NO_PAD.decode(signature) {
+            Ok(signature) if key.verifies(algorithm, signed.as_bytes(), &signature) => object(claims).ok_or(MALFORMED),
             _ => Err(Failure::Token("the signature of the token is wrong")),
         }
     }
 
     /// Returns the only key that fits. Trying several would multiply the cost of a forged token.
-    fn key(&self, id: Option<&str>, algorithm: Algorithm) -> Result<&VerificationKey, Failure> {
-        let mut named = self.keys.iter().filter(|key| id.is_none() || key.id.as_deref() == id).peekable();
+    fn key(&self, id: Option<&str>, algorithm: &str) -> Result<&VerificationKey, Failure> {
+        let mut named = self.keys.iter().filter(|key| id.is_none() || key.id() == id).peekable();
         named.peek().ok_or(Failure::UnknownKey)?;
-        let mut fitting = named.filter(|key| key.algorithms.contains(&algorithm));
+        let mut fitting = named.filter(|key| key.allows(algorithm));
         match (fitting.next(), fitting.next()) {
             (Some(key), None) => Ok(key),
             (None, _) => Err(Failure::Token("the algorithm of the token does not fit its key")),
             (Some(_), Some(_)) => Err(Failure::Token("the token does not say which key has signed it")),
         }
     }
-}
-
-impl VerificationKey {
-    fn parse(key: &Value) -> Option<VerificationKey> {
-        // Some issuers pad these values, although the standard forbids it.
-        let part = |name| key[name].as_str().map(|text| text.trim_end_matches('='));
-        let (public, algorithms) = match (key["kty"].as_str()?, key["crv"].as_str()) {
-            ("RSA", _) => (rsa_key(part("n")?, part("e")?)?, &[RS256, RS384, RS512, PS256, PS384, PS512][..]),
-            ("EC", Some("P-256")) => (DecodingKey::from_ec_components(part("x")?, part("y")?).ok()?, &[ES256][..]),
-            ("EC", Some("P-384")) => (DecodingKey::from_ec_components(part("x")?, part("y")?).ok()?, &[ES384][..]),
-            ("OKP", Some("Ed25519")) => (DecodingKey::from_ed_components(part("x")?).ok()?, &[EdDSA][..]),
-            _ => return None,
-        };
-        let is_allowed =
-            |algorithm: &Algorithm| key["alg"].as_str().is_none_or(|only| only.parse().ok() == Some(*algorithm));
-        let algorithms: Vec<_> = algorithms.iter().copied().filter(is_allowed).collect();
-        let signs = key["use"].as_str().is_none_or(|purpose| purpose == "sig") && !algorithms.is_empty();
-        signs.then(|| VerificationKey { id: key["kid"].as_str().map(str::to_owned), algorithms, public })
-    }
-}
-
-/// Issuers that are written in Java often begin the modulus with a zero byte, which ring refuses.
-fn rsa_key(modulus: &str, exponent: &str) -> Option<DecodingKey> {
-    let (modulus, exponent) = (URL_SAFE_NO_PAD.decode(modulus).ok()?, URL_SAFE_NO_PAD.decode(exponent).ok()?);
-    Some(DecodingKey::from_rsa_raw_components(modulus.strip_prefix(&[0]).unwrap_or(&modulus), &exponent))
 }
 
 fn object(part: &str) -> Option<Value> {

@@ -21,6 +21,7 @@ mod delegation;
 mod failure;
 mod gs2;
 mod jaas;
+mod jwk;
 mod jwt;
 mod mechanism;
 mod password;

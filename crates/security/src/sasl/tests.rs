@@ -265,14 +265,14 @@ fn only_the_signature_of_a_known_key_is_accepted() {
 }
 
 #[test]
-fn tokens_may_be_signed_with_elliptic_curves_and_with_pss() {
+fn tokens_may_be_signed_with_each_curve_padding_and_hash() {
     // OpenSSL has made the keys and the signatures. Each token has its algorithm as its subject.
     let file = include_str!("../../testdata/algorithms.json");
     let (keys, file) = (KeySet::parse(file.as_bytes()).unwrap(), serde_json::from_str::<Value>(file).unwrap());
     let token = |algorithm: &str| file["tokens"][algorithm].as_str().unwrap();
     let user = |token: &str| rules().verify(token, &keys, 0).map(|(user, _)| user);
     let root = encode(&json!({"sub": "root", "iss": "idp", "aud": "kafka", "exp": 1060}));
-    for algorithm in ["ES256", "ES384", "PS256"] {
+    for algorithm in ["ES256", "ES384", "PS256", "PS384", "PS512", "RS384", "RS512"] {
         assert_eq!(user(token(algorithm)), Ok(algorithm.into()));
         let [header, claims, signature] = token(algorithm).split('.').collect::<Vec<_>>()[..] else { panic!() };
         let zeros = "A".repeat(signature.len());

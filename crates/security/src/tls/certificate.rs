@@ -19,7 +19,7 @@ use super::name::rfc2253;
 pub(super) type CertificateFields = CertificateInner<AnySerialNumber>;
 
 /// Like Java and webpki, this profile accepts a serial number of more than 20 bytes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct AnySerialNumber;
 
 impl Profile for AnySerialNumber {
@@ -63,19 +63,20 @@ impl Certificate {
 }
 
 fn decode(der: &[u8]) -> x509_cert::der::Result<Certificate> {
-    let fields = CertificateFields::from_der(der)?.tbs_certificate;
+    let certificate = CertificateFields::from_der(der)?;
+    let fields = certificate.tbs_certificate();
     // The hosts only appear in messages, so a kind of name that cannot be decoded is no error.
-    let names = fields.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0).unwrap_or_default();
-    let is_marked_as_ca = fields.get::<BasicConstraints>().ok().flatten().is_some_and(|(_, it)| it.ca);
-    let purposes = fields.extensions.iter().flatten().find(|it| it.extn_id == ExtendedKeyUsage::OID);
+    let names = fields.get_extension::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0).unwrap_or_default();
+    let is_marked_as_ca = fields.get_extension::<BasicConstraints>().ok().flatten().is_some_and(|(_, it)| it.ca);
+    let purposes = fields.extensions().into_iter().flatten().find(|it| it.extn_id == ExtendedKeyUsage::OID);
     Ok(Certificate {
-        subject: rfc2253(&fields.subject),
-        issuer: rfc2253(&fields.issuer),
-        not_before: fields.validity.not_before.to_unix_duration().as_secs() as i64,
-        not_after: fields.validity.not_after.to_unix_duration().as_secs() as i64,
+        subject: rfc2253(fields.subject()),
+        issuer: rfc2253(fields.issuer()),
+        not_before: fields.validity().not_before.to_unix_duration().as_secs() as i64,
+        not_after: fields.validity().not_after.to_unix_duration().as_secs() as i64,
         hosts: names.iter().filter_map(host).collect(),
-        public_key: fields.subject_public_key_info.to_der()?,
-        is_authority: is_marked_as_ca || fields.version == Version::V1,
+        public_key: fields.subject_public_key_info().to_der()?,
+        is_authority: is_marked_as_ca || fields.version() == Version::V1,
         // An extension that cannot be decoded allows nothing.
         purposes: purposes.map(|it| Vec::from_der(it.extn_value.as_bytes()).unwrap_or_default()),
     })

@@ -12,8 +12,8 @@
 use rustls::pki_types::{AlgorithmIdentifier, CertificateDer, InvalidSignature, SignatureVerificationAlgorithm};
 use webpki::EndEntityCert;
 use x509_cert::Version;
-use x509_cert::der::asn1::{AnyRef, ObjectIdentifier};
-use x509_cert::der::{Decode, Encode};
+use x509_cert::der::asn1::{Any, ObjectIdentifier};
+use x509_cert::der::{Decode, Encode, Tag, TagNumber, Tagged};
 
 use super::certificate::CertificateFields;
 use super::signatures::Algorithm;
@@ -24,6 +24,10 @@ pub(super) const POLICIES: [ObjectIdentifier; 3] = [
     ObjectIdentifier::new_unwrap("2.5.29.33"),
     ObjectIdentifier::new_unwrap("2.5.29.54"),
 ];
+
+/// The tags of two optional fields of a certificate's signed part (RFC 5280, section 4.1).
+pub(super) const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
+pub(super) const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
 
 /// The equivalents of the certificates of one chain.
 #[derive(Debug, Default)]
@@ -55,18 +59,25 @@ impl Equivalents {
     }
 }
 
+/// Replaces fields in the encoding, because a decoded certificate cannot be changed.
 fn rewrite(der: &[u8]) -> Option<(Vec<u8>, SignedPart)> {
-    let original = Vec::<AnyRef<'_>>::from_der(der).ok()?.first()?.to_der().ok()?;
-    let mut certificate = CertificateFields::from_der(der).ok()?;
-    let signed = &mut certificate.tbs_certificate;
-    if signed.version == Version::V1 && signed.extensions.is_none() {
-        signed.version = Version::V3;
+    let decoded = CertificateFields::from_der(der).ok()?;
+    let mut parts = Vec::<Any>::from_der(der).ok()?;
+    let signed = parts.first_mut()?;
+    let original = signed.to_der().ok()?;
+    let mut fields = Vec::<Any>::from_der(&original).ok()?;
+    if let Some(mut extensions) = decoded.tbs_certificate().extensions().cloned() {
+        for extension in &mut extensions {
+            extension.critical &= !POLICIES.contains(&extension.extn_id);
+        }
+        *fields.iter_mut().find(|it| it.tag() == EXTENSIONS)? = Any::new(EXTENSIONS, extensions.to_der().ok()?).ok()?;
+    } else if decoded.tbs_certificate().version() == Version::V1 {
+        fields.retain(|it| it.tag() != VERSION);
+        fields.insert(0, Any::new(VERSION, Version::V3.to_der().ok()?).ok()?);
     }
-    for extension in signed.extensions.iter_mut().flatten() {
-        extension.critical &= !POLICIES.contains(&extension.extn_id);
-    }
+    *signed = Any::encode_from(&fields).ok()?;
     let equivalent = signed.to_der().ok()?;
-    Some((certificate.to_der().ok()?, SignedPart { original, equivalent }))
+    Some((parts.to_der().ok()?, SignedPart { original, equivalent }))
 }
 
 /// See [`Equivalents::over_originals`].

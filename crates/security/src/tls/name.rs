@@ -21,8 +21,10 @@ const KEYWORDS: [(&str, &str); 9] = [
 
 /// Returns the text of `name`. The last part of the encoding comes first.
 pub(super) fn rfc2253(name: &Name) -> String {
-    let parts = name.0.iter().rev().map(|part| part.0.iter().map(attribute).collect::<Vec<_>>().join("+"));
-    parts.collect::<Vec<_>>().join(",")
+    let parts = name.iter_rdn().map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"));
+    let mut parts: Vec<String> = parts.collect();
+    parts.reverse();
+    parts.join(",")
 }
 
 fn attribute(attribute: &AttributeTypeAndValue) -> String {

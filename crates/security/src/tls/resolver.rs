@@ -43,6 +43,6 @@ impl ResolvesClientCert for KeyResolver {
 }
 
 fn is_from(certificate: &[u8], issuers: &[&[u8]]) -> bool {
-    let issuer = CertificateFields::from_der(certificate).and_then(|it| it.tbs_certificate.issuer.to_der());
+    let issuer = CertificateFields::from_der(certificate).and_then(|it| it.tbs_certificate().issuer().to_der());
     issuer.is_ok_and(|issuer| issuers.contains(&&issuer[..]))
 }

@@ -64,7 +64,7 @@ pub(super) fn in_chain<'a>(
     let decode = |der| CertificateFields::from_der(der).ok();
     let chain: Vec<CertificateFields> = chain.filter_map(decode).collect();
     let has_issued =
-        |ca: &CertificateFields| chain.iter().any(|it| it.tbs_certificate.issuer == ca.tbs_certificate.subject);
+        |ca: &CertificateFields| chain.iter().any(|it| it.tbs_certificate().issuer() == ca.tbs_certificate().subject());
     let of_chain = chain.iter().find_map(|it| key(it).or_else(|| signature(it)).or_else(|| extension(it)));
     of_chain.or_else(|| trusted.filter_map(decode).filter(has_issued).find_map(|ca| key(&ca)))
 }
@@ -77,7 +77,7 @@ pub(super) fn in_certificate(der: &[u8]) -> Option<TlsConfigError> {
 }
 
 fn key(certificate: &CertificateFields) -> Option<TlsConfigError> {
-    let info = &certificate.tbs_certificate.subject_public_key_info;
+    let info = certificate.tbs_certificate().subject_public_key_info();
     let (id, oid) = (content(&info.algorithm)?, info.algorithm.oid);
     let kind = match &oid.to_string()[..] {
         RSA => {
@@ -96,9 +96,9 @@ fn key(certificate: &CertificateFields) -> Option<TlsConfigError> {
 }
 
 fn signature(certificate: &CertificateFields) -> Option<TlsConfigError> {
-    let (id, oid) = (content(&certificate.signature_algorithm)?, certificate.signature_algorithm.oid);
+    let (id, oid) = (content(certificate.signature_algorithm())?, certificate.signature_algorithm().oid);
     // The signature of a root is never verified.
-    let is_root = certificate.tbs_certificate.subject == certificate.tbs_certificate.issuer;
+    let is_root = certificate.tbs_certificate().subject() == certificate.tbs_certificate().issuer();
     if is_root || supported().all.iter().any(|it| it.signature_alg_id()[..] == id) {
         return None;
     }
@@ -111,7 +111,7 @@ fn signature(certificate: &CertificateFields) -> Option<TlsConfigError> {
 
 fn extension(certificate: &CertificateFields) -> Option<TlsConfigError> {
     let is_known = |oid: &ObjectIdentifier| POLICIES.contains(oid) || UNDERSTOOD.contains(&&oid.to_string()[..]);
-    let mut extensions = certificate.tbs_certificate.extensions.iter().flatten();
+    let mut extensions = certificate.tbs_certificate().extensions().into_iter().flatten();
     let unknown = extensions.find(|it| it.critical && !is_known(&it.extn_id))?;
     Some(TlsConfigError::CriticalExtension { subject: subject(certificate), extension: name(unknown.extn_id) })
 }
@@ -127,6 +127,6 @@ fn name(oid: ObjectIdentifier) -> String {
 }
 
 fn subject(certificate: &CertificateFields) -> String {
-    let subject = rfc2253(&certificate.tbs_certificate.subject);
+    let subject = rfc2253(certificate.tbs_certificate().subject());
     subject.chars().take(SUBJECT_CHARS_MAX).flat_map(char::escape_debug).collect()
 }

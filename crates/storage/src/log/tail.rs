@@ -272,7 +272,7 @@ impl Tail {
         let later = self.entries.iter().rev().take_while(|entry| entry.sequence >= first).count();
         for entry in self.entries.range_mut(self.entries.len() - later..) {
             while let Some((sequence, place)) = places.next_if(|(sequence, _)| *sequence <= entry.sequence) {
-                entry.place = Some(place).filter(|_| sequence == entry.sequence);
+                entry.place = (sequence == entry.sequence).then_some(place);
             }
         }
     }

@@ -58,7 +58,7 @@ pub(super) async fn issue(
     list: RejectedFiles,
     progress: &mut TableProgress,
 ) -> Result<(), TableError> {
-    let bytes = postcard::to_allocvec(&list).expect("the list is plain data");
+    let bytes = postcard::to_vec(&list).expect("the list is plain data");
     progress.handover = Some(rejected.store.create(&base.metadata.location, "metadata", "list", bytes.into()).await?);
     progress.handover_after = Some(base.last_received().to_owned());
     Ok(())
@@ -76,7 +76,7 @@ pub(super) async fn complete(main: &TableVersion, rejected: &Table) -> Result<()
     }
     let RejectedFiles { files, offsets, replaced, missed, follows_deletion } =
         postcard::from_bytes(&store.read(uri).await?)
-            .map_err(|error| TableError::Stopped(format!("{uri} is unreadable: {error}")))?;
+            .map_err(|error| TableError::Stopped(format!("{uri} is unreadable: {error:?}")))?;
     if follows_deletion && !has_deleted(&base) {
         // Another committer may have made the deletion since this one loaded the table.
         return turn.confirm().await;

@@ -175,8 +175,9 @@ impl ManifestEntry {
     }
 
     /// Appends the entry to the body of a manifest.
-    pub(super) fn encode(&self, body: Vec<u8>) -> Vec<u8> {
-        postcard::to_extend(self, body).expect("an entry is plain data")
+    pub(super) fn encode(&self, mut body: Vec<u8>) -> Vec<u8> {
+        postcard::to_extend(self, &mut body).expect("an entry is plain data");
+        body
     }
 }
 

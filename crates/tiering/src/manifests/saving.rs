@@ -64,7 +64,7 @@ pub(crate) async fn save_cluster(cluster: Rc<TieringShard>, tiering: Rc<Tiering>
             continue;
         }
         let (revision, saved) = (cluster.state().revision(), saved_cluster(&cluster));
-        let crc = crc32c(&postcard::to_allocvec(&saved).expect("the state is plain data"));
+        let crc = crc32c(&postcard::to_vec(&saved).expect("the state is plain data"));
         if recent.is_none_or(|(_, known, _)| known != crc) {
             let content = SavedContent::Cluster(Box::new(saved), rt::unix_ms(), period.as_millis() as u64);
             let entry = ManifestEntry { partition: CONTROLLER, version: EntryVersion::now(term, revision.0), content };

@@ -253,7 +253,7 @@ impl ClusterRestorer<'_> {
         let (cluster, tiering, kind) = (self.cluster, self.tiering, report.kind);
         let restorer = TopicRestorer { cluster, tiering, catalog, sources, request, kind };
         for saved in &sources.topics {
-            restorer.restore(saved, Some(self.submit).filter(|_| request.step != RestoreStep::Plan), report).await?;
+            restorer.restore(saved, (request.step != RestoreStep::Plan).then_some(self.submit), report).await?;
         }
         sources.report_unlisted(report);
         // The offsets of an abandoned restore end where it has cut the records.

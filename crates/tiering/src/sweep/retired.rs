@@ -211,7 +211,7 @@ fn parse_name(name: &str) -> Option<(u32, u128)> {
 }
 
 fn encode(entries: &[(Retired, i64)]) -> Bytes {
-    let mut body = postcard::to_allocvec(entries).expect("entries are plain data");
+    let mut body = postcard::to_vec(entries).expect("entries are plain data");
     body.put_u32_le(crc32c(&body));
     body.put_u8(FORMAT_VERSION);
     body.put_slice(MAGIC);

@@ -361,7 +361,7 @@ fn a_drill_catches_up_with_many_manifests_that_are_replaced_every_second() {
         let (_, content) = with_store(|store| store.objects().clone()).into_iter().find(is_manifest).unwrap();
         let _owner = rt::spawn(rt::TaskClass::Admin, async move {
             let name = |id: u128| ManifestName { generation: 0, id }.to_string();
-            for id in 50.. {
+            for id in 50..u128::MAX {
                 with_store(|store| {
                     (store.objects().insert(name(id), content.clone()), store.objects().remove(&name(id - 50)))
                 });

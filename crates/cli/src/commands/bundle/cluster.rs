@@ -121,7 +121,7 @@ fn admin_listener(host: &str, configs: &[DescribedConfig]) -> Option<String> {
     let bound = bound.trim_matches(['[', ']']);
     let is_loopback = |host: &str| host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
     let host = match is_loopback(bound) {
-        true => Some(bound).filter(|_| is_loopback(host))?,
+        true => is_loopback(host).then_some(bound)?,
         false if bound.is_empty() || is_nowhere(bound) => host,
         false => bound,
     };

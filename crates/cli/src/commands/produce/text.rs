@@ -136,10 +136,10 @@ impl<R: BufRead> Text<R> {
             return Err(ForeignEncoding(name));
         }
         // Without a mark, UTF-16 shows by the zero byte beside each ASCII character.
-        let pairs = start[..start.len().min(SAMPLE_BYTES)].chunks_exact(2);
+        let (pairs, _) = start[..start.len().min(SAMPLE_BYTES)].as_chunks::<2>();
         let is_ascii = |byte: u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
         let is_mostly_ascii = |low: usize| {
-            let count = pairs.clone().filter(|pair| is_ascii(pair[low]) && pair[1 - low] == 0).count();
+            let count = pairs.iter().filter(|pair| is_ascii(pair[low]) && pair[1 - low] == 0).count();
             count >= 2 && 4 * count >= 3 * pairs.len()
         };
         match !self.delimiters.contains(&0) && (is_mostly_ascii(0) || is_mostly_ascii(1)) {

@@ -36,7 +36,7 @@ impl Delta {
 
     /// Encodes the delta for storage, in the oldest version that can represent it.
     pub fn encode(&self) -> Vec<u8> {
-        let body = postcard::to_allocvec(self).expect("a delta is plain data, and memory is there");
+        let body = postcard::to_vec(self).expect("a delta is plain data, and memory is there");
         let version = self.version();
         let omitted = if self.snapshot().is_some() { lists_lacking(version).len() } else { 0 };
         [&[version], &body[..body.len() - omitted]].concat()
@@ -249,7 +249,7 @@ mod tests {
     fn listeners_other_than_the_default_need_version_5() {
         for (name, version, bytes) in [("PLAINTEXT", 3, &[1, 2][..]), ("A", 5, &[2, 1, b'A', 1, 2])] {
             let listener = RegisteredListener::new(name, Some(2));
-            assert_eq!(postcard::to_allocvec(&listener).unwrap(), bytes);
+            assert_eq!(postcard::to_vec(&listener).unwrap(), bytes);
             let endpoints = vec![RegisteredEndpoint { listener, host: "h".into(), port: 1 }];
             let broker = RegisteredBroker { endpoints, ..broker() };
             for delta in

@@ -3,6 +3,9 @@
 //! A cluster of this version had one broker. So each partition had one replica, and the partition
 //! itself had the replica id.
 
+use std::convert::Infallible;
+
+use postcard::{DeserializerError, UnexpectedEnd};
 use serde::Deserialize;
 
 use super::types::{Change, Delta, PartitionSnapshot, RegisteredBroker, Snapshot, StoredReplica, TopicSnapshot};
@@ -50,7 +53,7 @@ struct PartitionV1 {
 }
 
 /// Decodes a delta of version 1, without the byte for the version.
-pub(super) fn decode(body: &[u8]) -> Result<Delta, postcard::Error> {
+pub(super) fn decode(body: &[u8]) -> Result<Delta, DeserializerError<UnexpectedEnd, Infallible>> {
     let delta: DeltaV1 = postcard::from_bytes(body)?;
     Ok(Delta { changes: delta.changes.into_iter().map(Change::from).collect() })
 }

@@ -36,7 +36,7 @@ pub(super) struct ScanPosition {
 
 impl SearchCursor {
     pub(super) fn encode(&self) -> String {
-        BASE64.encode(postcard::to_allocvec(self).expect("numbers can be serialized"))
+        BASE64.encode(postcard::to_vec(self).expect("numbers can be serialized"))
     }
 
     /// Returns `None` unless `text` is a result of [`SearchCursor::encode`].

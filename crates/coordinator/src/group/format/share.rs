@@ -142,7 +142,9 @@ fn encode_value(value: &impl Serialize) -> Bytes {
 }
 
 fn encode_as(version: i16, value: &impl Serialize) -> Bytes {
-    postcard::to_extend(value, version.to_be_bytes().to_vec()).expect("values are plain data").into()
+    let mut bytes = version.to_be_bytes().to_vec();
+    postcard::to_extend(value, &mut bytes).expect("values are plain data");
+    bytes.into()
 }
 
 fn decode_value<T: DeserializeOwned>(

@@ -241,7 +241,7 @@ fn only_a_progress_with_held_records_has_version_1() {
 #[test]
 fn the_format_of_calls_does_not_change() {
     fn hex(value: impl serde::Serialize) -> String {
-        format!("{:x}", Bytes::from(postcard::to_allocvec(&value).unwrap()))
+        format!("{:x}", Bytes::from(postcard::to_vec(&value).unwrap()))
     }
     let verbs = [DeadLetterVerb::Append { round: 7, batch: vec![9] }, DeadLetterVerb::Resume, DeadLetterVerb::ListHeld];
     assert_eq!(verbs.map(LeaderVerb::DeadLetters).map(hex), ["0300070109", "0301", "0302"]);

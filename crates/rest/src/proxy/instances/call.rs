@@ -63,7 +63,7 @@ impl InstanceCall {
     }
 
     pub(super) fn encode(&self, body: &[u8]) -> Vec<u8> {
-        [&postcard::to_allocvec(self).expect("a call is plain data"), body].concat()
+        [&postcard::to_vec(self).expect("a call is plain data"), body].concat()
     }
 
     pub(super) fn decode(bytes: &Bytes) -> Option<(InstanceCall, Bytes)> {
@@ -81,7 +81,7 @@ pub(super) fn encode_outcome(outcome: InstanceOutcome) -> Bytes {
             (InstanceResult::Refused { status, code, message, is_transient }, Bytes::new())
         }
     };
-    [&postcard::to_allocvec(&result).expect("a result is plain data"), &body[..]].concat().into()
+    [&postcard::to_vec(&result).expect("a result is plain data"), &body[..]].concat().into()
 }
 
 pub(super) fn decode_outcome(bytes: &Bytes) -> InstanceOutcome {

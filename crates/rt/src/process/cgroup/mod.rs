@@ -174,7 +174,7 @@ fn unescaped(text: &str) -> PathBuf {
     for piece in pieces {
         match piece.get(..3).and_then(|digits| u8::from_str_radix(digits, 8).ok()) {
             Some(byte) => bytes.extend([byte].into_iter().chain(piece[3..].bytes())),
-            None => bytes.extend([b'\\'].into_iter().chain(piece.bytes())),
+            None => bytes.extend(std::iter::once(b'\\').chain(piece.bytes())),
         }
     }
     OsString::from_vec(bytes).into()

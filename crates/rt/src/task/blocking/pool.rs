@@ -124,18 +124,19 @@ impl Pool {
     /// to a queue before it calls this function. So either the thread sees the job, or this
     /// function sees the idle thread.
     fn call(self: &Arc<Self>) {
-        let first = |idle: u64| idle & idle.wrapping_neg();
-        if let Ok(idle) = self.idle.fetch_update(SeqCst, SeqCst, |idle| (idle != 0).then(|| idle & !first(idle))) {
+        if let Ok(idle) =
+            self.idle.try_update(SeqCst, SeqCst, |idle| (idle != 0).then(|| idle & !idle.isolate_lowest_one()))
+        {
             // The write fails only if the counter has reached its maximum. The thread is then
             // already notified.
-            _ = rustix::io::write(&self.eventfds[first(idle).trailing_zeros() as usize], &1u64.to_ne_bytes());
+            _ = rustix::io::write(&self.eventfds[idle.trailing_zeros() as usize], &1u64.to_ne_bytes());
             return;
         }
         let unused = |threads: u64| first(!threads);
         let one_more = |threads: u64| {
             ((unused(threads).trailing_zeros() as usize) < self.eventfds.len()).then_some(threads | unused(threads))
         };
-        let Ok(threads) = self.threads.fetch_update(SeqCst, SeqCst, one_more) else {
+        let Ok(threads) = self.threads.try_update(SeqCst, SeqCst, one_more) else {
             // All threads are busy. They check the queues again after their current jobs.
             return;
         };

@@ -26,7 +26,7 @@ pub(in crate::protobuf) fn laid_out(text: &str) -> String {
             Some(previous) => out.extend(are_apart(previous, token).then_some(' ')),
         }
         out.push_str(token.text);
-        previous = Some(token).filter(|_| !ends_line);
+        previous = (!ends_line).then_some(token);
         if ends_line {
             out.push('\n');
             (blocks, is_in_option) = (blocks + usize::from(token.text == "{"), false);

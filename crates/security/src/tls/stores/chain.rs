@@ -34,13 +34,18 @@ impl<'a> ChainCandidate<'a> {
     }
 
     fn of(entry: &'a CertificateEntry, key_number: usize) -> Option<ChainCandidate<'a>> {
-        let fields = CertificateFields::from_der(&entry.der).ok()?.tbs_certificate;
+        let certificate = CertificateFields::from_der(&entry.der).ok()?;
+        let fields = certificate.tbs_certificate();
         Some(ChainCandidate {
             entry,
             key_number,
             decoded: Certificate::decode(&entry.der, "the keystore").ok()?,
-            subject_key: fields.get::<SubjectKeyIdentifier>().ok().flatten().map(|(_, id)| id.0),
-            issuer_key: fields.get::<AuthorityKeyIdentifier>().ok().flatten().and_then(|(_, id)| id.key_identifier),
+            subject_key: fields.get_extension::<SubjectKeyIdentifier>().ok().flatten().map(|(_, id)| id.0),
+            issuer_key: fields
+                .get_extension::<AuthorityKeyIdentifier>()
+                .ok()
+                .flatten()
+                .and_then(|(_, id)| id.key_identifier),
         })
     }
 

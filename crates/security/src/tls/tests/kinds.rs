@@ -4,11 +4,12 @@ use base64::Engine;
 use rcgen::{CustomExtension, SigningKey};
 use rustls::CertificateError;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use x509_cert::der::asn1::BitString;
-use x509_cert::der::{Decode, Encode};
+use x509_cert::der::asn1::{Any, BitString};
+use x509_cert::der::{Decode, Encode, Tagged};
 
 use super::*;
 use crate::tls::certificate::CertificateFields;
+use crate::tls::equivalent::{EXTENSIONS, VERSION};
 use crate::tls::trust::{TlsRole, Trust};
 
 /// Written by `chains.sh` beside it.
@@ -49,11 +50,15 @@ fn changed(change: impl FnOnce(&mut CertificateParams)) -> CertificateParams {
 
 fn of_version_1(ca: &Holder, params: CertificateParams) -> Holder {
     let holder = ca.issue(params);
-    let mut fields = CertificateFields::from_der(&holder.trusted()[0]).unwrap();
-    (fields.tbs_certificate.version, fields.tbs_certificate.extensions) = (x509_cert::Version::V1, None);
-    let signature = ca.key.sign(&fields.tbs_certificate.to_der().unwrap()).unwrap();
-    fields.signature = BitString::from_bytes(&signature).unwrap();
-    let encoded = base64::engine::general_purpose::STANDARD.encode(fields.to_der().unwrap());
+    let mut parts = Vec::<Any>::from_der(&holder.trusted()[0]).unwrap();
+    let mut fields: Vec<Any> = parts[0].decode_as().unwrap();
+    fields.retain(|field| ![VERSION, EXTENSIONS].contains(&field.tag()));
+    let signature = ca.key.sign(&fields.to_der().unwrap()).unwrap();
+    parts[0] = Any::encode_from(&fields).unwrap();
+    parts[2] = Any::encode_from(&BitString::from_bytes(&signature).unwrap()).unwrap();
+    let der = parts.to_der().unwrap();
+    assert_eq!(CertificateFields::from_der(&der).unwrap().tbs_certificate().version(), x509_cert::Version::V1);
+    let encoded = base64::engine::general_purpose::STANDARD.encode(der);
     Holder { certificate: format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----\n"), ..holder }
 }
 

@@ -201,7 +201,7 @@ mod tests {
         let stm = PointerStm((0..2000).map(|number| (format!("kafka.t{number}"), pointer(1))).collect());
         let mut listed: Vec<String> = Vec::new();
         while let PointerResponse::Page(names, has_more) = stm.page(listed.last().cloned().unwrap_or_default()) {
-            assert!(postcard::to_allocvec(&names).unwrap().len() <= TEXT_BYTES_MAX);
+            assert!(postcard::to_vec(&names).unwrap().len() <= TEXT_BYTES_MAX);
             listed.extend(names.iter().map(TableName::to_string));
             if !has_more {
                 break;

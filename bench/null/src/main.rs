@@ -83,6 +83,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
+    rt::memory::allocator::allow_huge_pages();
     let registry = Arc::new(Registry::default());
     let (said, says) = mpsc::channel();
     for shard in 0..cli.shards {

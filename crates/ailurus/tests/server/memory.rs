@@ -35,6 +35,17 @@ fn the_banner_shows_parts_that_fit_into_the_limit() {
 }
 
 #[test]
+fn the_allocator_does_not_disable_the_huge_pages_of_the_slabs() {
+    let broker = Broker::start(&fresh("memory-huge-pages"), &[]);
+    let are_enabled = |process: u32| {
+        let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap();
+        status.lines().find_map(|line| line.strip_prefix("THP_enabled:")).map(|flag| flag.trim() == "1")
+    };
+    // This process has no mimalloc, so it shows whether the kernel has huge pages.
+    assert!(are_enabled(broker.id()) >= are_enabled(std::process::id()));
+}
+
+#[test]
 fn partitions_beyond_the_limit_are_refused_and_those_that_exist_are_served() {
     let dir = fresh("memory-partitions");
     let broker = Broker::start(&dir, &["--set", "max.partitions=5"]);

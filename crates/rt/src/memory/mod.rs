@@ -1,7 +1,7 @@
 //! Memory limits: each request holds a permit for the bytes that it may occupy.
 //!
 //! The buffers are in [`dma`] (aligned, for direct I/O), `chunk` (shared while it is filled) and
-//! `parts` (several for one write). `allocator` returns free memory to the operating system.
+//! `parts` (several for one write). `allocator` configures the global allocator.
 
 #[cfg(feature = "mimalloc")]
 pub mod allocator;

@@ -25,7 +25,7 @@ import typing
 
 from . import tools
 
-PACKAGE = "@confluentinc/kafka-javascript@1.10.1"
+PACKAGE = "@confluentinc/kafka-javascript@1.11.1"
 FOLDER = tools.CACHE / "librdkafka"
 #: librdkafka fetches OAuth tokens with curl.
 CONFIGURE = ["--disable-gssapi", "--enable-curl"]

@@ -53,7 +53,7 @@ REPORTS = {
         Outcome.UNTRUSTED_BROKER: "certificate signed by unknown authority",
         Outcome.UNTRUSTED_CLIENT: "remote error: tls",
         Outcome.BAD_CREDENTIALS: "SASL_AUTHENTICATION_FAILED",
-        Outcome.BAD_TOKEN: "unexpected data in oauth response",
+        Outcome.BAD_TOKEN: "SASL_AUTHENTICATION_FAILED.*invalid_token",
         Outcome.BAD_MECHANISM: "UNSUPPORTED_SASL_MECHANISM",
         Outcome.NO_WRITE: "^write.*TOPIC_AUTHORIZATION_FAILED",
         Outcome.NO_READ: "^read.*TOPIC_AUTHORIZATION_FAILED",

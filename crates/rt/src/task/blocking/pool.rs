@@ -132,7 +132,7 @@ impl Pool {
             _ = rustix::io::write(&self.eventfds[idle.trailing_zeros() as usize], &1u64.to_ne_bytes());
             return;
         }
-        let unused = |threads: u64| first(!threads);
+        let unused = |threads: u64| (!threads).isolate_lowest_one();
         let one_more = |threads: u64| {
             ((unused(threads).trailing_zeros() as usize) < self.eventfds.len()).then_some(threads | unused(threads))
         };

@@ -14,7 +14,7 @@ const HELP: &str = "usage: cargo xtask dist [--bin PATH]
 
 Writes the tarballs, the Debian package, the images, the chart, the wheel, the list of the dependencies' licences and
 SHA256SUMS to target/dist/VERSION, and prints that folder. The program is built for release, or taken from PATH.
-Needs a git clone, and Debian or Ubuntu with buildah and Python 3.11.";
+Needs a git clone, and Debian or Ubuntu with buildah and Python 3.14.";
 
 /// The files of the repository that lie beside the program in its tarball.
 const BESIDE_PROGRAM: [&str; 3] = ["CHANGELOG.md", "packaging/ailurus.service", "packaging/ailurus.toml"];
@@ -44,7 +44,7 @@ pub(crate) fn check_tools() -> Result<(), String> {
         run(Command::new(tool).arg("--version"))?;
     }
     let python = run(Command::new("python3").args(["-c", "import tomllib"]));
-    python.map(drop).map_err(|reason| format!("{reason}; the wheel is packed with Python 3.11 or later"))
+    python.map(drop).map_err(|reason| format!("{reason}; the wheel is packed with Python 3.14 or later"))
 }
 
 /// Returns the folder for the artifacts of a version.

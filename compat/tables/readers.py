@@ -122,8 +122,8 @@ def spark_session(settings: dict[str, str]) -> typing.Any:
     os.environ.update(SPARK_LOCAL_IP="127.0.0.1", SPARK_LOCAL_HOSTNAME="localhost")
     local = {
         "spark.driver.extraClassPath": f"{programs.SPARK_JARS}/*",
-        # Arrow needs Netty to use `Unsafe`, which Netty avoids by default on Java 25.
-        "spark.driver.extraJavaOptions": "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dio.netty.noUnsafe=false",
+        # Arrow needs Netty to use `Unsafe`. On Java 25, Spark's and Iceberg's copies of Netty need this permission.
+        "spark.driver.extraJavaOptions": "-XX:+UseSerialGC -XX:TieredStopAtLevel=1 --sun-misc-unsafe-memory-access=allow",
         "spark.ui.enabled": "false",
         "spark.sql.ansi.doubleQuotedIdentifiers": "true",
         "spark.sql.extensions": "org.apache.iceberg.spark.extensions.IcebergSparkSessionExtensions",

@@ -16,6 +16,7 @@ SCRAM_TESTS = ["TestSCRAMAuth", "TestSCRAMAuthBadCredentials"]
 SKIPS_ALLOWED = {
     **dict.fromkeys(SCRAM_TESTS, "needs a listener with SASL, and runs in the suite security-tests"),
     "TestIssueProduceBrokerTooOldFailsRecords": "needs a broker that does not advertise Produce v2",
+    "TestOAuthAuth": "needs a listener that accepts unsigned tokens, which Ailurus never does",
 }
 
 

@@ -1,5 +1,7 @@
 //! Reads the body of a request into memory that was granted for it.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ailurus_base::text::show_bytes;
@@ -19,17 +21,37 @@ pub(crate) const BODY_TIME_MAX: Duration = Duration::from_secs(30);
 /// request that are made of it.
 const COPIES: usize = 2;
 
+/// Shows whether a [`BodyReader`] has reached the end of its body.
+pub(super) struct BodyProgress {
+    has_ended: Arc<AtomicBool>,
+}
+
+impl BodyProgress {
+    /// Returns whether a part of the body stays unread. Only a streamed response can go on reading,
+    /// and only while its reader exists.
+    pub(super) fn is_abandoned(&self, is_response_streamed: bool) -> bool {
+        let may_continue = is_response_streamed && Arc::strong_count(&self.has_ended) > 1;
+        !may_continue && !self.has_ended.load(Ordering::Relaxed)
+    }
+}
+
 /// The body of a request, with the bytes that have arrived and were not taken yet.
 pub(crate) struct BodyReader {
     incoming: Incoming,
     budget: ByteBudget,
     buffer: Vec<u8>,
     grant: ByteGrant,
+    has_ended: Arc<AtomicBool>,
 }
 
 impl BodyReader {
     pub(super) fn new(incoming: Incoming, budget: ByteBudget) -> Self {
-        BodyReader { incoming, budget, buffer: Vec::new(), grant: ByteGrant::default() }
+        let has_ended = Arc::new(AtomicBool::new(incoming.is_end_stream()));
+        BodyReader { incoming, budget, buffer: Vec::new(), grant: ByteGrant::default(), has_ended }
+    }
+
+    pub(super) fn progress(&self) -> BodyProgress {
+        BodyProgress { has_ended: self.has_ended.clone() }
     }
 
     pub(crate) fn incoming(&self) -> &Incoming {
@@ -65,7 +87,9 @@ impl BodyReader {
     /// Appends the next bytes to the buffer, at most as many as a connection reads at once. Returns
     /// false at the end of the body. Dropping the future loses no bytes.
     pub(crate) async fn receive(&mut self) -> Result<bool, RestError> {
-        let Some(frame) = self.incoming.frame().await else { return Ok(false) };
+        let frame = self.incoming.frame().await;
+        self.has_ended.store(frame.is_none() || self.incoming.is_end_stream(), Ordering::Relaxed);
+        let Some(frame) = frame else { return Ok(false) };
         let frame = frame.map_err(|error| RestError::new(400, format_args!("the body cannot be read: {error}")))?;
         self.buffer.extend_from_slice(frame.data_ref().map_or(&[], |data| &data[..]));
         Ok(true)

@@ -127,6 +127,8 @@ impl ListenerState {
             _ => media::of_proxy_response(request.uri().path(), request.headers()),
         };
         let (place, uri) = (peer.place().clone(), request.uri().clone());
+        let request = request.map(|body| BodyReader::new(body, self.bodies.clone()));
+        let progress = request.body().progress();
         let dismissed =
             || RestError::uncertain("the broker has too many connections; the request may be partly carried out");
         let response = place.answer(self.admit_and_serve(peer, request, media_type)).await;
@@ -137,10 +139,13 @@ impl ListenerState {
             let methods = api.methods(uri.path()).join(", ");
             response.headers_mut().insert(ALLOW, methods.parse().expect("the names of methods are plain words"));
         }
-        if response.body().later.is_some() {
+        let is_streamed = response.body().later.is_some();
+        if is_streamed {
             place.on_stream();
         }
-        if place.is_wanted() {
+        // hyper closes the connection if the rest of an abandoned body has not arrived yet. Without
+        // the header, the client would send its next request on that connection.
+        if place.is_wanted() || progress.is_abandoned(is_streamed) {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         self.counts.on_response(response.status().as_u16(), began.elapsed());
@@ -150,7 +155,7 @@ impl ListenerState {
     async fn admit_and_serve(
         &self,
         peer: Arc<ConnectedPeer>,
-        request: Request<Incoming>,
+        request: Request<BodyReader>,
         media_type: &'static str,
     ) -> Result<Response<ResponseParts>, RestError> {
         let (gatekeeper, api) = self.attached.get().ok_or_else(|| RestError::unavailable("the broker is starting"))?;
@@ -159,7 +164,7 @@ impl ListenerState {
             readers::adapt_login(&mut head)?;
         }
         let caller = RestCaller::new(gatekeeper.clone(), peer, &head.headers)?;
-        let (user, body) = (caller.user().await?, BodyReader::new(body, self.bodies.clone()));
+        let user = caller.user().await?;
         api.clone().serve(AdmittedRequest { head, body, caller, user, media_type, has_tls: self.tls.is_some() }).await
     }
 }

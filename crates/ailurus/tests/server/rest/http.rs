@@ -29,6 +29,10 @@ impl HttpAnswer {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
+    pub(super) fn closes(&self) -> bool {
+        self.head.contains("connection: close")
+    }
+
     /// Returns the body of a success, or null if it has none.
     #[track_caller]
     pub(super) fn ok(&self) -> Value {
@@ -95,8 +99,7 @@ impl HttpClient {
             None if answer.status == 204 => {}
             None => answer.body = std::iter::repeat_with(|| self.chunk()).take_while(|it| !it.is_empty()).collect(),
         }
-        // The server may close a connection whose request it has refused unread.
-        self.stream.take_if(|_| answer.status >= 400);
+        self.stream.take_if(|_| answer.closes());
         answer
     }
 

@@ -52,6 +52,30 @@ fn pages_in_a_browser_reach_neither_listener() {
 }
 
 #[test]
+fn a_response_announces_the_end_of_the_connection_if_the_body_stays_unread() {
+    let (broker, proxy) = start("unread", "");
+    for (mut client, path) in [(proxy, "/topics"), (HttpClient::new(&broker.banner["registry"]), "/subjects")] {
+        for framing in ["content-length: 2\r\n", "transfer-encoding: chunked\r\n"] {
+            for (header, status) in [("host: other.example\r\n", 401), ("origin: http://other.example\r\n", 403)] {
+                client.begin("POST", path, &format!("{header}{framing}"));
+                let answer = client.answer();
+                assert!(answer.status == status && answer.closes(), "{answer:?}");
+            }
+        }
+        let without_body = client.send("GET", path, "host: other.example\r\n", "");
+        assert!(without_body.status == 401 && !without_body.closes(), "{without_body:?}");
+    }
+    let mut registry = HttpClient::new(&broker.banner["registry"]);
+    let after_reading = registry.post("/subjects/a/versions", &json!({ "schema": "nonsense" }));
+    assert!(after_reading.status == 422 && !after_reading.closes(), "{after_reading:?}");
+    registry.begin("POST", "/subjects/a/versions", "transfer-encoding: chunked\r\n");
+    registry.write_chunk(&json!({ "schema": "\"string\"" }).to_string());
+    registry.write_chunk("");
+    let after_chunks = registry.answer();
+    assert!(after_chunks.status == 200 && !after_chunks.closes(), "{after_chunks:?}");
+}
+
+#[test]
 fn large_and_unfinished_requests_block_no_other_client() {
     let (broker, mut proxy) = start("limits", "--memory 192MiB");
     let connect = |_| TcpStream::connect(broker.banner["proxy"].as_str().unwrap()).unwrap();

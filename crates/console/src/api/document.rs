@@ -3,7 +3,7 @@
 
 use utoipa::OpenApi as _;
 use utoipa::openapi::security::{ApiKey, ApiKeyValue, Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{Content, Info, OpenApi, Ref, ResponseBuilder};
+use utoipa::openapi::{Content, Info, OpenApi, Ref, RefOr, ResponseBuilder};
 
 use crate::http::ErrorBody;
 
@@ -32,6 +32,14 @@ fn generate(version: &str) -> OpenApi {
     for path in document.paths.paths.values_mut() {
         for operation in [&mut path.get, &mut path.post, &mut path.put, &mut path.patch, &mut path.delete] {
             let Some(operation) = operation else { continue };
+            // OpenAPI 3.1 requires a description, and utoipa leaves out an empty one.
+            for response in operation.responses.responses.values_mut() {
+                if let RefOr::T(response) = response
+                    && response.description.is_empty()
+                {
+                    response.description = "The request has succeeded.".to_owned();
+                }
+            }
             for (status, description) in ERRORS {
                 let body = Content::new(Some(Ref::from_schema_name("ErrorBody")));
                 let response = ResponseBuilder::new().description(description).content("application/json", body);
@@ -180,6 +188,15 @@ mod tests {
             return std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/src/api/openapi.json"), text).unwrap();
         }
         assert!(crate::api::served_document() == document(), "`AILURUS_WRITE_PAGES=1 cargo test` updates openapi.json");
+    }
+
+    #[test]
+    fn each_response_has_a_description() {
+        for (path, operations) in fields(&document()["paths"]) {
+            for (status, response) in fields(operations).flat_map(|(_, operation)| fields(&operation["responses"])) {
+                assert!(response["description"].is_string(), "{status} of {path}");
+            }
+        }
     }
 
     #[test]

@@ -25,42 +25,6 @@ use kafka_protocol::{
 };
 use support::{Maker, Random, Side, hex, table};
 
-/// Versions that Kafka 4.4 has and kafka-protocol 0.18 lacks. For these, only the round trip
-/// through this crate is tested here. `compat/run features` compares their fields with Kafka's.
-const ORACLE_LACKS: &[(ApiKey, Side, i16)] = &[
-    (ApiKey::ApiVersions, Side::Request, 5),
-    (ApiKey::ApiVersions, Side::Response, 5),
-    (ApiKey::ListOffsets, Side::Request, 11),
-    (ApiKey::ListOffsets, Side::Response, 11),
-    (ApiKey::OffsetCommit, Side::Request, 10),
-    (ApiKey::OffsetFetch, Side::Request, 10),
-    (ApiKey::TxnOffsetCommit, Side::Request, 6),
-    (ApiKey::TxnOffsetCommit, Side::Response, 6),
-    (ApiKey::DescribeLogDirs, Side::Request, 5),
-    (ApiKey::DescribeLogDirs, Side::Response, 5),
-    (ApiKey::DeleteGroups, Side::Request, 3),
-    (ApiKey::DeleteGroups, Side::Response, 3),
-    (ApiKey::WriteTxnMarkers, Side::Request, 2),
-    (ApiKey::WriteTxnMarkers, Side::Response, 2),
-    (ApiKey::ShareFetch, Side::Request, 2),
-    (ApiKey::ShareFetch, Side::Response, 2),
-    (ApiKey::ShareAcknowledge, Side::Request, 2),
-    (ApiKey::ShareAcknowledge, Side::Response, 2),
-    (ApiKey::DescribeShareGroupOffsets, Side::Request, 1),
-    (ApiKey::DescribeShareGroupOffsets, Side::Response, 1),
-];
-
-/// The last error code that the oracle has.
-const ORACLE_ERROR_MAX: ErrorCode = ErrorCode::ShareSessionLimitReached;
-
-/// Returns whether the oracle supports this version. Versions that it lacks must be listed in
-/// [`ORACLE_LACKS`].
-fn oracle_has<T: TheirMessage>(key: ApiKey, side: Side, version: i16) -> bool {
-    let has = (T::VERSIONS.min..=T::VERSIONS.max).contains(&version);
-    assert_eq!(has, !ORACLE_LACKS.contains(&(key, side, version)), "{key} {side:?} v{version}");
-    has
-}
-
 /// Returns whether `refusal` is correct although the oracle encodes the message. Kafka's generated
 /// code also refuses nulls that a version does not allow, and tagged fields that a version does not
 /// carry and that must not be dropped. The table has one such field.
@@ -112,11 +76,8 @@ fn own_round_trip<M: Message>(side: Side) {
     });
 }
 
-fn their_round_trip<M: Message, T: Decodable + Encodable + TheirMessage>(side: Side) {
+fn their_round_trip<M: Message, T: Decodable + Encodable>(side: Side) {
     for_each_case(M::API, |version, case| {
-        if !oracle_has::<T>(M::API, side, version) {
-            return;
-        }
         let bytes = random_bytes(M::API, side, version, case);
         let context = || format!("{} {side:?} v{version} case {case}: {}", M::API, hex(&bytes));
         let theirs =
@@ -126,16 +87,12 @@ fn their_round_trip<M: Message, T: Decodable + Encodable + TheirMessage>(side: S
 }
 
 /// Decodes messages from each version and encodes them for each other version.
-fn across_versions<M: Message, T: Decodable + Encodable + TheirMessage>(side: Side) {
-    let known = |version: i16| oracle_has::<T>(M::API, side, version);
+fn across_versions<M: Message, T: Decodable + Encodable>(side: Side) {
     for_each_case(M::API, |from, case| {
-        if !known(from) {
-            return;
-        }
         let bytes = random_bytes(M::API, side, from, case);
         let ours = M::decode(&mut Bytes::from(bytes.clone()), from).expect("the round trip decodes it");
         let theirs = T::decode(&mut Bytes::from(bytes.clone()), from).expect("the round trip decodes it");
-        for to in M::API.versions().filter(|to| known(*to)) {
+        for to in M::API.versions() {
             let (a, b) = (ours_encode(&ours, to), theirs_encode(&theirs, to));
             if a.is_none() && b.is_some() && oracle_is_lax(&ours.encode(to).expect_err("a is none")) {
                 continue;
@@ -150,31 +107,11 @@ fn across_versions<M: Message, T: Decodable + Encodable + TheirMessage>(side: Si
     });
 }
 
-fn defaults<M: Message, T: Default + Encodable + TheirMessage>(side: Side) {
-    for version in M::API.versions().filter(|v| oracle_has::<T>(M::API, side, *v)) {
+fn defaults<M: Message, T: Default + Encodable>(side: Side) {
+    for version in M::API.versions() {
         let (a, b) = (ours_encode(&M::default(), version), theirs_encode(&T::default(), version));
         assert_eq!(a.as_deref().map(hex), b.as_deref().map(hex), "{} {side:?} v{version}", M::API);
     }
-}
-
-/// Runs the checks, unless the oracle lacks the API and so the types that they name.
-macro_rules! if_oracle_has {
-    (StreamsGroupHeartbeat $checks:block) => {
-        assert_oracle_lacks(ApiKey::StreamsGroupHeartbeat)
-    };
-    (StreamsGroupDescribe $checks:block) => {
-        assert_oracle_lacks(ApiKey::StreamsGroupDescribe)
-    };
-    (StreamsGroupTopologyDescriptionUpdate $checks:block) => {
-        assert_oracle_lacks(ApiKey::StreamsGroupTopologyDescriptionUpdate)
-    };
-    ($name:ident $checks:block) => {
-        $checks
-    };
-}
-
-fn assert_oracle_lacks(key: ApiKey) {
-    assert!(theirs::ApiKey::try_from(key.code()).is_err(), "the oracle has {key}");
 }
 
 macro_rules! against_the_oracle {
@@ -184,41 +121,39 @@ macro_rules! against_the_oracle {
             $(
                 own_round_trip::<ailurus_wire::$module::$request>(Side::Request);
                 own_round_trip::<ailurus_wire::$module::$response>(Side::Response);
-                if_oracle_has!($name {
-                    their_round_trip::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
-                    their_round_trip::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
-                });
+                their_round_trip::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
+                their_round_trip::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
             )*
         }
 
         #[test]
         fn both_codecs_drop_and_refuse_the_same_fields() {
-            $(if_oracle_has!($name {
+            $(
                 across_versions::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
                 across_versions::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
-            });)*
+            )*
         }
 
         #[test]
         fn defaults_are_the_same() {
-            $(if_oracle_has!($name {
+            $(
                 defaults::<ailurus_wire::$module::$request, theirs::$request>(Side::Request);
                 defaults::<ailurus_wire::$module::$response, theirs::$response>(Side::Response);
-            });)*
+            )*
         }
 
         #[test]
         fn headers_are_the_same() {
-            $(if_oracle_has!($name {
+            $(
                 headers::<ailurus_wire::$module::$request, theirs::$request, theirs::$response>();
-            });)*
+            )*
         }
 
         #[test]
         fn keys_and_flexible_versions_are_the_same() {
-            $(if_oracle_has!($name {
+            $(
                 keys::<theirs::$request>(ApiKey::$name, theirs::ApiKey::$name);
-            });)*
+            )*
         }
     };
 }
@@ -229,6 +164,7 @@ fn keys<T: TheirMessage + HeaderVersion>(ours: ApiKey, theirs: theirs::ApiKey) {
     assert_eq!(ours.code(), theirs as i16);
     assert_eq!(ours.name(), format!("{theirs:?}"));
     assert_eq!(*ours.versions().start(), T::VERSIONS.min, "{ours}");
+    assert!(*ours.versions().end() <= T::VERSIONS.max, "{ours}");
     for version in ours.versions() {
         assert_eq!(ours.flexible(version).unwrap(), T::header_version(version) == 2, "{ours} v{version}");
     }
@@ -276,10 +212,6 @@ where
 fn error_codes_are_the_same() {
     for code in ErrorCode::ALL.iter().filter(|code| code.is_error()) {
         let theirs = kafka_protocol::ResponseError::try_from_code(code.code()).unwrap();
-        if *code > ORACLE_ERROR_MAX {
-            assert_eq!(theirs, kafka_protocol::ResponseError::Unknown(code.code()));
-            continue;
-        }
         assert_eq!(format!("{theirs:?}"), format!("{code:?}"));
         // Kafka made CONCURRENT_TRANSACTIONS retriable with KIP-890. The oracle still has the old
         // value.

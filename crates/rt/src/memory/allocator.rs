@@ -1,4 +1,4 @@
-//! Settings of the global allocator: when it returns free pages, and who may use huge pages.
+//! Settings of the global allocator: when it returns free pages, and the use of huge pages.
 
 use std::ffi::{c_int, c_long};
 
@@ -17,9 +17,9 @@ unsafe extern "C" {
     safe fn mi_option_set(option: c_int, value: c_long);
 }
 
-/// Lets the slabs of [`super::dma`] get the huge pages that they request. With its feature `no_thp`,
-/// mimalloc requests none for the heap, but it also disables them for the whole process before
-/// `main` begins.
+/// Lets the slabs of [`super::dma`] get the huge pages that they request. With its feature
+/// `no_thp`, mimalloc requests none for the heap, but it also disables them for the whole process
+/// before `main` begins.
 pub fn allow_huge_pages() {
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(false) {
         tracing::warn!(%error, "huge pages cannot be enabled, so direct I/O needs more CPU time");

@@ -77,7 +77,8 @@ impl VerificationKey {
 }
 
 impl PublicKey {
-    /// Issuers that are written in Java often begin the modulus with a zero byte, which ring refuses.
+    /// Issuers that are written in Java often begin the modulus with a zero byte, which ring
+    /// refuses.
     fn rsa(modulus: &[u8], exponent: Vec<u8>) -> PublicKey {
         let modulus = modulus.strip_prefix(&[0]).unwrap_or(modulus);
         PublicKey::Rsa(RsaPublicKeyComponents { n: modulus.to_vec(), e: exponent })

@@ -31,6 +31,8 @@ def pack(program: pathlib.Path, archive: pathlib.Path) -> None:
         # `ldd` fails for a static program.
         for library in re.findall(r"(/\S+) \(", isolation.attempt("ldd", program).stdout):
             files.add(library)
+        # The loader needs its cache to find libraries outside its default folders.
+        files.add("/etc/ld.so.cache")
 
 
 def fetch(url: str, body: str | None = None, headers: dict[str, str] | None = None, authority: str = "") -> tuple[int, str]:

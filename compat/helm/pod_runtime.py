@@ -40,11 +40,12 @@ class Runtime:
         self.root, self.resolver = folder / "image", resolver
         self.runc = ["runc", f"--root={folder}/runc"]
         libraries = {path: pathlib.Path(path) for path in re.findall(r"(/\S+) \(", run("ldd", program))}
-        for path, source in (libraries | {"/usr/bin/ailurus": program}).items():
+        # The loader needs its cache to find libraries outside its default folders.
+        cache = {"/etc/ld.so.cache": pathlib.Path("/etc/ld.so.cache")}
+        for path, source in (libraries | cache | {"/usr/bin/ailurus": program}).items():
             (self.root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, self.root / path[1:])
         # runc would create these files for each of several containers at once.
-        (self.root / "etc").mkdir()
         (self.root / "etc" / "resolv.conf").touch()
         (self.root / "etc" / "hosts").touch()
 

@@ -161,7 +161,8 @@ def maven(out: typing.TextIO, project: pathlib.Path, into: pathlib.Path) -> None
     goals = ["validate", "dependency:copy-dependencies"]
     options = ["-DincludeScope=runtime", f"-DoutputDirectory={into}"]
     jvm = " ".join([*JAVA[1:], os.environ.get("MAVEN_OPTS", "")])
-    once(out, into, pom.read_text(), lambda: run(out, "mvn", "-q", "-B", "-f", pom, *goals, *options, MAVEN_OPTS=jvm))
+    inputs = pom.read_text() + (COMPAT / "pom.xml").read_text()
+    once(out, into, inputs, lambda: run(out, "mvn", "-q", "-B", "-f", pom, *goals, *options, MAVEN_OPTS=jvm))
 
 
 def javac(out: typing.TextIO, sources: list[pathlib.Path], jars: pathlib.Path, into: pathlib.Path, *flags: str) -> None:

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 /// Small limits, so that decompression bombs are detected early and records cross window
 /// boundaries.
-const LIMITS: Limits = Limits { bytes_max: 1 << 20, record_bytes_max: 64 << 10, window_bytes: 64 };
+const LIMITS: Limits = Limits { bytes_max: 1 << 20, record_bytes_max: 64 << 10, window_bytes: 64, ..Limits::PRODUCE };
 
 libfuzzer_sys::fuzz_target!(|data: &[u8]| {
     let _ = verify(Bytes::copy_from_slice(data), &LIMITS);

@@ -215,7 +215,11 @@ impl Compressor {
             CodecEncoder::None(out) => out,
             CodecEncoder::Gzip(encoder) => encoder.finish()?,
             CodecEncoder::Snappy(encoder) => encoder.finish()?,
-            CodecEncoder::Lz4(encoder) => encoder.finish()?,
+            CodecEncoder::Lz4(mut encoder) => {
+                // Without the flush, a frame of one block would get the optional content size.
+                encoder.flush()?;
+                encoder.finish()?
+            }
             CodecEncoder::Lz4High(encoder) => {
                 let (out, result) = encoder.finish();
                 result.map(|()| out)?

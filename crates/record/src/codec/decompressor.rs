@@ -84,6 +84,8 @@ enum CodecDecoder<'a> {
     Gzip(Box<flate2::bufread::MultiGzDecoder<Metered<'a>>>),
     Snappy(SnappyReader<'a>),
     Lz4(Box<lz4_flex::frame::FrameDecoder<&'a [u8]>>),
+    /// The input has only whole blocks, and ends with the last one.
+    Lz4WithoutEndMark(Box<lz4_flex::frame::FrameDecoder<&'a [u8]>>),
     Lz4Large(Box<lz4::Lz4Reader<'a>>),
     Zstd(zstd::stream::read::Decoder<'static, Metered<'a>>),
 }
@@ -142,7 +144,11 @@ impl<'a> Decompressor<'a> {
             Codec::Gzip => CodecDecoder::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(Metered::new(bytes)))),
             Codec::Snappy => CodecDecoder::Snappy(SnappyReader::new(bytes, limit)),
             Codec::Lz4 if lz4::has_small_blocks(bytes) => {
-                CodecDecoder::Lz4(Box::new(lz4_flex::frame::FrameDecoder::new(bytes)))
+                let decoder = |bytes| Box::new(lz4_flex::frame::FrameDecoder::new(bytes));
+                match (!limits.needs_end_mark).then(|| lz4::blocks_without_end_mark(bytes)).flatten() {
+                    Some(blocks) => CodecDecoder::Lz4WithoutEndMark(decoder(blocks)),
+                    None => CodecDecoder::Lz4(decoder(bytes)),
+                }
             }
             Codec::Lz4 => CodecDecoder::Lz4Large(Box::new(lz4::Lz4Reader::new(bytes).map_err(fault)?)),
             Codec::Zstd => {
@@ -164,6 +170,10 @@ impl<'a> Decompressor<'a> {
             }
             CodecDecoder::Snappy(stream) => stream.read(out),
             CodecDecoder::Lz4(stream) => stream.read(out),
+            CodecDecoder::Lz4WithoutEndMark(stream) => match stream.read(out) {
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(0),
+                read => read,
+            },
             CodecDecoder::Lz4Large(stream) => stream.read(out),
             CodecDecoder::Zstd(stream) => {
                 stream.get_mut().left = ZSTD_METER_BYTES;

@@ -25,6 +25,9 @@ const STEP_BYTES: usize = 32 << 10;
 /// The smallest block size, 64 KiB, as encoded in the frame header.
 const SMALL_BLOCKS: u8 = 4;
 
+/// The length field of an uncompressed block without bytes.
+const EMPTY_BLOCK: [u8; 4] = (1u32 << 31).to_le_bytes();
+
 const INDEPENDENT: u8 = 0x20;
 const BLOCK_CHECKSUMS: u8 = 0x10;
 const CONTENT_SIZE: u8 = 0x08;
@@ -48,6 +51,16 @@ pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
         content += (bytes.len() * if is_compressed { 255 } else { 1 }).min(frame.block_bytes_max) as u64;
     }
     DecoderBounds { memory, content }
+}
+
+/// Returns the header and the blocks of a frame that lacks its end mark, or has an empty block in
+/// its place. Returns `None` for any other frame, also if a block is damaged.
+pub(super) fn blocks_without_end_mark(bytes: &[u8]) -> Option<&[u8]> {
+    let mut frame = Lz4Frame::read(bytes)?;
+    while frame.rest.first_chunk().is_some_and(|length| *length != EMPTY_BLOCK) {
+        frame.next_block().ok()??;
+    }
+    Some(&bytes[..bytes.len() - frame.rest.len()])
 }
 
 /// A frame whose header has been read.

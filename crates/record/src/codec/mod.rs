@@ -47,6 +47,9 @@ pub struct Limits {
     /// Size in bytes of the window, which is the part of the decompressed records that a stream
     /// holds at a time. Larger records are read in pieces.
     pub window_bytes: usize,
+    /// Whether an lz4 frame must have its end mark. Releases up to `03f02289` have stored frames
+    /// without one.
+    pub needs_end_mark: bool,
 }
 
 /// Large enough for most records, and small enough that filling the window takes well below a
@@ -56,9 +59,11 @@ const WINDOW_BYTES: usize = 16 << 10;
 impl Limits {
     /// Limits for batches from clients. As in Kafka, only the size of a record is limited, by
     /// default to that of the largest array in Java. Memory is bounded by streaming.
-    pub const PRODUCE: Limits = Limits { record_bytes_max: i32::MAX as u32 - 8, ..Limits::STORED };
+    pub const PRODUCE: Limits =
+        Limits { record_bytes_max: i32::MAX as u32 - 8, needs_end_mark: true, ..Limits::STORED };
     /// Limits for batches that were accepted before, and that compaction may have rewritten since.
-    pub const STORED: Limits = Limits { bytes_max: u64::MAX, record_bytes_max: u32::MAX, window_bytes: WINDOW_BYTES };
+    pub const STORED: Limits =
+        Limits { bytes_max: u64::MAX, record_bytes_max: u32::MAX, window_bytes: WINDOW_BYTES, needs_end_mark: false };
 }
 
 impl Default for Limits {

@@ -291,6 +291,30 @@ fn batches_of_real_clients_are_read() {
     assert_eq!(Codec::Zstd.decompress(&packed, &Limits::PRODUCE).unwrap(), text);
 }
 
+/// Releases up to `03f02289` accept these frames, so logs may contain them.
+#[test]
+fn an_lz4_frame_without_its_end_mark_is_refused_but_stays_readable() {
+    let frame = Codec::Lz4.compress(&sample(Codec::None)[HEADER_LEN..]);
+    let (blocks, _end_mark) = frame.split_at(frame.len() - 4);
+    let empty_block = [0, 0, 0, 0x80];
+    for end in [&[][..], &[0], &[0; 3], &empty_block, &[empty_block, [0; 4]].concat()] {
+        let bytes = forged(Codec::Lz4, &[blocks, end].concat(), |_| ());
+        let refusal = verify(bytes.clone(), &Limits::PRODUCE).unwrap_err();
+        assert!(matches!(refusal, RecordError::Decompression { codec: Codec::Lz4, .. }), "{end:?}: {refusal}");
+        assert_eq!(records(&bytes, &Limits::STORED).unwrap().map(Result::unwrap).count(), 3, "{end:?}");
+        assert!(verify(bytes, &Limits::STORED).is_ok(), "{end:?}");
+    }
+    assert!(Codec::Lz4.decompress(&blocks[..blocks.len() - 1], &Limits::STORED).is_err(), "a block is cut");
+}
+
+/// Without the optional fields, the header is the one that Kafka's Java client writes.
+#[test]
+fn lz4_frames_of_any_size_have_the_same_header() {
+    for len in [0, 1, 1000, 64 << 10, 200_000] {
+        assert_eq!(Codec::Lz4.compress(&vec![7; len])[..7], [0x04, 0x22, 0x4d, 0x18, 0x60, 0x40, 0x82], "{len} bytes");
+    }
+}
+
 #[test]
 fn only_a_wrong_crc_is_corrupt() {
     for codec in CODECS {

@@ -83,7 +83,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    rt::memory::allocator::allow_huge_pages();
+    rt::memory::allocator::configure_mimalloc();
     let registry = Arc::new(Registry::default());
     let (said, says) = mpsc::channel();
     for shard in 0..cli.shards {

@@ -4,6 +4,8 @@ use std::ffi::{c_int, c_long};
 
 /// `mi_option_purge_delay` in `mimalloc.h`.
 const PURGE_DELAY_OPTION: c_int = 15;
+/// `mi_option_arena_purge_mult` in `mimalloc.h`.
+const PURGE_MULTIPLIER_OPTION: c_int = 24;
 /// The time in milliseconds after which a busy process returns free pages, with
 /// [`delay_mimalloc_purges`].
 const PURGE_DELAY_MS: c_long = 60_000;
@@ -17,10 +19,16 @@ unsafe extern "C" {
     safe fn mi_option_set(option: c_int, value: c_long);
 }
 
-/// Lets the slabs of [`super::dma`] get the huge pages that they request. With its feature
-/// `no_thp`, mimalloc requests none for the heap, but it also disables them for the whole process
-/// before `main` begins.
-pub fn allow_huge_pages() {
+/// Corrects two defaults of mimalloc.
+///
+/// - It multiplies the delay for free pages by four, which is too long for a small memory limit.
+/// - With its feature `no_thp`, it disables huge pages for the whole process before `main` begins.
+///   The slabs of [`super::dma`] need them.
+///
+/// A program that uses this function must link mimalloc.
+#[inline]
+pub fn configure_mimalloc() {
+    mi_option_set(PURGE_MULTIPLIER_OPTION, 1);
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(false) {
         tracing::warn!(%error, "huge pages cannot be enabled, so direct I/O needs more CPU time");
     }
@@ -42,4 +50,27 @@ pub fn delay_mimalloc_purges() {
 #[inline]
 pub fn trim_mimalloc() {
     mi_collect(true);
+}
+
+#[cfg(test)]
+mod tests {
+    use mimalloc as _;
+
+    use super::*;
+
+    // SAFETY: this is the signature in `mimalloc.h`. The function checks the option.
+    #[allow(unsafe_code, reason = "see SAFETY above")]
+    unsafe extern "C" {
+        safe fn mi_option_get(option: c_int) -> c_long;
+    }
+
+    #[test]
+    fn free_pages_are_kept_for_a_second_or_a_minute() {
+        let options = || [PURGE_DELAY_OPTION, PURGE_MULTIPLIER_OPTION].map(|option| mi_option_get(option));
+        assert_eq!(options(), [1000, 4], "compare the numbers of the options with mimalloc.h");
+        configure_mimalloc();
+        assert_eq!(options(), [1000, 1]);
+        delay_mimalloc_purges();
+        assert_eq!(options(), [60_000, 1]);
+    }
 }

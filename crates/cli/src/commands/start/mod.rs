@@ -320,7 +320,7 @@ impl Run {
 
 /// Configures the allocator, and returns the configuration of the reactor.
 fn reactor(options: &BrokerOptions) -> rt::RuntimeConfig {
-    rt::memory::allocator::allow_huge_pages();
+    rt::memory::allocator::configure_mimalloc();
     if options.memory.has_space_for_free_pages() {
         rt::memory::allocator::delay_mimalloc_purges();
     }

@@ -79,7 +79,8 @@ fn quoted(text: &str) -> String {
     } else if text.contains('"') && text.chars().all(|c| c.is_ascii() && !needs_escape(c)) {
         format!("'{}'", text.replace('\'', "''"))
     } else {
-        escaped_json(&Value::from(text).to_string()).into_owned()
+        // YAML forbids these two characters in a file, and JSON does not.
+        escaped_json(&Value::from(text).to_string()).replace('\u{fffe}', "\\ufffe").replace('\u{ffff}', "\\uffff")
     }
 }
 
@@ -92,7 +93,7 @@ mod tests {
     fn every_text_is_read_as_it_was_written() {
         let parts = [
             "", "a", "no", "~", "007", " ", "\n", "\r", "\t", "#", ": ", "'", "\"", "\\", "*", "\u{85}", "é", "\u{1b}",
-            "---",
+            "---", "\u{fffe}", "\u{ffff}",
         ];
         let longer = |texts: Vec<String>| -> Vec<String> {
             texts.iter().flat_map(|text| parts.map(|part| format!("{text}{part}"))).collect()

@@ -43,8 +43,15 @@ pub(crate) fn check_tools() -> Result<(), String> {
     for tool in ["buildah", "dpkg-deb", "git", "strip"] {
         run(Command::new(tool).arg("--version"))?;
     }
-    let python = run(Command::new("python3").args(["-c", "import tomllib"]));
-    python.map(drop).map_err(|reason| format!("{reason}; the wheel is packed with Python 3.14 or later"))
+    check_python(&run(Command::new("python3").arg("--version"))?)
+}
+
+/// Checks the output of `python3 --version`.
+fn check_python(output: &str) -> Result<(), String> {
+    match output.strip_prefix("Python 3.").and_then(|rest| rest.split('.').next()?.parse::<u32>().ok()) {
+        Some(14..) => Ok(()),
+        _ => Err(format!("python3 is {}; the wheel is packed with Python 3.14 or later", output.trim())),
+    }
 }
 
 /// Returns the folder for the artifacts of a version.
@@ -149,4 +156,17 @@ impl Artifacts<'_> {
 
 fn copy_into(file: &Path, folder: &Path) -> Result<(), String> {
     files::copy(file, &folder.join(file.file_name().expect("a file has a name")), 0o644)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_python_is_refused() {
+        assert_eq!([check_python("Python 3.14.8\n"), check_python("Python 3.15.0rc1\n")], [Ok(()), Ok(())]);
+        for old in ["Python 3.9.18", "Python 3.11.2"] {
+            assert!(check_python(old).is_err_and(|reason| reason.contains(old)));
+        }
+    }
 }

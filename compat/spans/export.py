@@ -1,5 +1,6 @@
 """Compares the spans that the Collector's receiver decodes with what the broker reports."""
 
+import collections
 import contextlib
 import json
 import pathlib
@@ -84,6 +85,22 @@ def check_a_quota(broker: brokers.Ailurus, receiver: Receiver) -> None:
     observe.until("a slow span names the quota", is_named, interval=0.5)
 
 
+def check_no_repeats(broker: brokers.Ailurus, roots: list[Span]) -> None:
+    """Checks that each request has one span. Two requests can have equal spans, because their ends
+    are whole milliseconds, and a client begins each connection with the same request.
+    """
+    reported = broker.ask("cluster", "slow-requests", "--sampled", "--count", 1000)["requests"]
+    recorded = collections.Counter((it["api"], it["start_us"], it["duration_us"], it["shard"], it["correlation_id"]) for it in reported)
+    exported = collections.Counter(
+        (it["name"], it["start_ns"] // 1000, (it["end_ns"] - it["start_ns"]) // 1000, it["attributes"]["ailurus.shard"], it["attributes"]["ailurus.correlation_id"])
+        for it in roots
+    )
+    require(bool(exported & recorded), f"no span of {list(exported)} is among the requests {list(recorded)}")
+    for request, count in exported.items():
+        # The broker keeps only its latest requests.
+        require(count <= max(1, recorded[request]), f"{request} was sent {count} times, and recorded {recorded[request]} times")
+
+
 def main(options: Options) -> None:
     address = f"127.0.0.1:{brokers.free_port()}"
     settings = {
@@ -102,8 +119,8 @@ def main(options: Options) -> None:
             observe.until("the request from before the receiver's start", lambda: receiver.produces("early"))
             check_a_sample(broker, receiver)
             check_a_quota(broker, receiver)
-        roots = [(it["start_ns"], it["end_ns"], json.dumps(it["attributes"], sort_keys=True)) for it in receiver.spans() if not it["parent"]]
-        require(len(set(roots)) == len(roots), "a request was sent twice")
+        roots = [it for it in receiver.spans() if not it["parent"]]
+        check_no_repeats(broker, roots)
         require(VALUE.decode() not in receiver.file.read_text(), "a span has the value of a record")
         require(TOKEN not in broker.log.read_text(), "the broker has logged the header")
         print(f"result: {len(roots)} requests")

@@ -63,6 +63,9 @@ fn a_table_is_readable_until_it_is_dropped() {
     let path = format!("{TABLES}/Shop_new-orders");
     with_rows(&mut reader, "Shop_new-orders", "2");
     assert_eq!(exception(&reader.delete(&path)), "403 ForbiddenException");
+    reader.begin("POST", &path, "origin: http://other.example\r\ncontent-length: 2\r\n");
+    let unread = reader.answer();
+    assert!(unread.status == 403 && unread.closes(), "{unread:?}");
     assert!(broker.fault(&words("topic delete __ailurus_tables --yes")).1.contains("holds the catalog"));
 
     broker.out(&words("topic delete Shop.new-orders --yes"));

@@ -101,7 +101,8 @@ fn streamed_records_are_answered_as_they_arrive() {
         "headers": [{ "name": "h", "value": "dg==" }], "timestamp": "2020-01-01T00:00:00Z",
     });
     proxy.write_chunk(&format!("{first}\n{{\"value\":"));
-    assert_eq!(proxy.head().status, 200);
+    let answer = proxy.head();
+    assert!(answer.status == 200 && !answer.closes(), "{answer:?}");
     let report = lines(&proxy.chunk()).remove(0);
     assert_eq!(
         json!([report["error_code"], report["offset"], report["timestamp"]]),

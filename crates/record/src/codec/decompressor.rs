@@ -135,6 +135,20 @@ impl BufRead for Metered<'_> {
 /// uses. Java producers can be configured to use this level.
 pub(super) const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
+fn lz4_decoder(bytes: &[u8], needs_end_mark: bool) -> io::Result<CodecDecoder<'_>> {
+    let in_steps = || Ok(CodecDecoder::Lz4Large(Box::new(lz4::Lz4Reader::new(bytes, needs_end_mark)?)));
+    let library = |bytes| Box::new(lz4_flex::frame::FrameDecoder::new(bytes));
+    if !lz4::has_small_blocks(bytes) {
+        return in_steps();
+    }
+    match lz4::EarlyEnd::find(bytes) {
+        None => Ok(CodecDecoder::Lz4(library(bytes))),
+        Some(end) if !needs_end_mark => Ok(CodecDecoder::Lz4WithoutEndMark(library(end.blocks))),
+        Some(end) if end.has_end_mark => in_steps(),
+        Some(_) => Err(io::Error::new(io::ErrorKind::InvalidData, "no end mark follows the content of the frame")),
+    }
+}
+
 impl<'a> Decompressor<'a> {
     pub(crate) fn new(codec: Codec, bytes: &'a [u8], limits: &Limits) -> Result<Self, RecordError> {
         let limit = limits.bytes_max;
@@ -143,14 +157,7 @@ impl<'a> Decompressor<'a> {
             Codec::None => CodecDecoder::None(bytes),
             Codec::Gzip => CodecDecoder::Gzip(Box::new(flate2::bufread::MultiGzDecoder::new(Metered::new(bytes)))),
             Codec::Snappy => CodecDecoder::Snappy(SnappyReader::new(bytes, limit)),
-            Codec::Lz4 if lz4::has_small_blocks(bytes) => {
-                let decoder = |bytes| Box::new(lz4_flex::frame::FrameDecoder::new(bytes));
-                match (!limits.needs_end_mark).then(|| lz4::blocks_without_end_mark(bytes)).flatten() {
-                    Some(blocks) => CodecDecoder::Lz4WithoutEndMark(decoder(blocks)),
-                    None => CodecDecoder::Lz4(decoder(bytes)),
-                }
-            }
-            Codec::Lz4 => CodecDecoder::Lz4Large(Box::new(lz4::Lz4Reader::new(bytes).map_err(fault)?)),
+            Codec::Lz4 => lz4_decoder(bytes, limits.needs_end_mark).map_err(fault)?,
             Codec::Zstd => {
                 let mut decoder = zstd::stream::read::Decoder::with_buffer(Metered::new(bytes)).map_err(fault)?;
                 decoder.window_log_max(ZSTD_WINDOW_LOG_MAX).map_err(fault)?;

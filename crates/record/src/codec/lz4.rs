@@ -9,6 +9,8 @@
 //! block at once into a buffer of the full block size. This reader keeps only 64 KiB of history,
 //! because that is the maximum distance of a match. Frames with blocks of 64 KiB, which most
 //! clients write, are still decompressed by the library.
+//!
+//! The library refuses an empty block, or takes it for the end. [`EarlyEnd`] finds such frames.
 
 use std::hash::Hasher;
 use std::io::{self, Read};
@@ -24,9 +26,6 @@ const WINDOW_BYTES: usize = 64 << 10;
 const STEP_BYTES: usize = 32 << 10;
 /// The smallest block size, 64 KiB, as encoded in the frame header.
 const SMALL_BLOCKS: u8 = 4;
-
-/// The length field of an uncompressed block without bytes.
-const EMPTY_BLOCK: [u8; 4] = (1u32 << 31).to_le_bytes();
 
 const INDEPENDENT: u8 = 0x20;
 const BLOCK_CHECKSUMS: u8 = 0x10;
@@ -53,14 +52,25 @@ pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
     DecoderBounds { memory, content }
 }
 
-/// Returns the header and the blocks of a frame that lacks its end mark, or has an empty block in
-/// its place. Returns `None` for any other frame, also if a block is damaged.
-pub(super) fn blocks_without_end_mark(bytes: &[u8]) -> Option<&[u8]> {
-    let mut frame = Lz4Frame::read(bytes)?;
-    while frame.rest.first_chunk().is_some_and(|length| *length != EMPTY_BLOCK) {
-        frame.next_block().ok()??;
+/// A frame whose content ends at an empty block, or with the input.
+pub(super) struct EarlyEnd<'a> {
+    /// The header and the blocks before that point.
+    pub(super) blocks: &'a [u8],
+    /// Whether only empty blocks and the end mark follow, which is valid.
+    pub(super) has_end_mark: bool,
+}
+
+impl<'a> EarlyEnd<'a> {
+    /// Returns `None` if the end mark or a damaged block comes first.
+    pub(super) fn find(bytes: &'a [u8]) -> Option<Self> {
+        let mut frame = Lz4Frame::read(bytes)?;
+        loop {
+            let blocks = &bytes[..bytes.len() - frame.rest.len()];
+            if frame.is_cut() || frame.next_block().ok()??.is_empty() {
+                return Some(EarlyEnd { blocks, has_end_mark: frame.has_only_empty_blocks() });
+            }
+        }
     }
-    Some(&bytes[..bytes.len() - frame.rest.len()])
 }
 
 /// A frame whose header has been read.
@@ -74,6 +84,13 @@ struct Lz4Frame<'a> {
 struct Lz4Block<'a> {
     bytes: &'a [u8],
     is_compressed: bool,
+}
+
+impl Lz4Block<'_> {
+    /// A compressed block of one byte has only a token.
+    fn is_empty(&self) -> bool {
+        self.bytes.len() <= usize::from(self.is_compressed)
+    }
 }
 
 impl<'a> Lz4Frame<'a> {
@@ -102,6 +119,21 @@ impl<'a> Lz4Frame<'a> {
         let (number, rest) = self.rest.split_first_chunk().ok_or_else(damaged)?;
         self.rest = rest;
         Ok(u32::from_le_bytes(*number))
+    }
+
+    /// Returns whether the input ends where the length of a block or the end mark must be.
+    fn is_cut(&self) -> bool {
+        self.rest.len() < size_of::<u32>()
+    }
+
+    /// Returns whether the end mark follows, and all blocks before it are empty.
+    fn has_only_empty_blocks(mut self) -> bool {
+        loop {
+            match self.next_block() {
+                Ok(Some(block)) if block.is_empty() => {}
+                next => return matches!(next, Ok(None)),
+            }
+        }
     }
 
     /// Returns the next block; `None` at the end of the frame.
@@ -155,11 +187,12 @@ pub(super) struct Lz4Reader<'a> {
     read: usize,
     hasher: XxHash32,
     len: u64,
+    needs_end_mark: bool,
     ended: bool,
 }
 
 impl<'a> Lz4Reader<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> io::Result<Self> {
+    pub(super) fn new(bytes: &'a [u8], needs_end_mark: bool) -> io::Result<Self> {
         Ok(Lz4Reader {
             frame: Lz4Frame::read(bytes).ok_or_else(damaged)?,
             block: &[],
@@ -169,6 +202,7 @@ impl<'a> Lz4Reader<'a> {
             read: 0,
             hasher: XxHash32::with_seed(0),
             len: 0,
+            needs_end_mark,
             ended: false,
         })
     }
@@ -184,6 +218,10 @@ impl<'a> Lz4Reader<'a> {
         self.read = start;
         while self.window.len() < start + STEP_BYTES && !self.ended {
             if matches!(self.next, Next::Block) {
+                if self.frame.is_cut() && !self.needs_end_mark {
+                    self.ended = true;
+                    return Ok(());
+                }
                 self.begin_block()?;
             } else {
                 self.advance(start + STEP_BYTES - self.window.len()).ok_or_else(damaged)?;
@@ -333,12 +371,15 @@ mod tests {
                 let info = FrameInfo::new().block_size(*size).block_mode(mode).content_checksum(flagged);
                 let info = info.block_checksums(flagged).content_size(flagged.then_some(text.len() as u64));
                 let frame = frame(info, &text);
-                assert!(all(Lz4Reader::new(&frame).expect("a frame")).as_ref() == Some(&text), "{size:?} {mode:?}");
+                assert!(
+                    all(Lz4Reader::new(&frame, true).expect("a frame")).as_ref() == Some(&text),
+                    "{size:?} {mode:?}"
+                );
                 assert!(need(&frame).content >= text.len() as u64);
                 for at in (4..frame.len()).step_by(frame.len() / 15) {
                     let mut damaged = frame.clone();
                     damaged[at] ^= 1 << (at % 8);
-                    let ours = Lz4Reader::new(&damaged).ok().and_then(all);
+                    let ours = Lz4Reader::new(&damaged, true).ok().and_then(all);
                     // The library accepts some blocks that are larger than their frame declares.
                     let theirs = all(FrameDecoder::new(&damaged[..]));
                     assert!(ours.is_none() || ours == theirs, "{size:?} {mode:?}, byte {at}");

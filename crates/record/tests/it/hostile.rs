@@ -291,20 +291,50 @@ fn batches_of_real_clients_are_read() {
     assert_eq!(Codec::Zstd.decompress(&packed, &Limits::PRODUCE).unwrap(), text);
 }
 
+/// The forms of an lz4 block without content: uncompressed, and compressed.
+const EMPTY_LZ4_BLOCKS: [&[u8]; 2] = [&[0, 0, 0, 0x80], &[1, 0, 0, 0, 0]];
+
+/// Returns the three records of [`sample`] as an lz4 frame without its end mark.
+fn lz4_blocks(size: lz4_flex::frame::BlockSize) -> Vec<u8> {
+    let info = lz4_flex::frame::FrameInfo::new().block_size(size);
+    let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(info, Vec::new());
+    encoder.write_all(&sample(Codec::None)[HEADER_LEN..]).unwrap();
+    encoder.flush().unwrap();
+    encoder.into_inner()
+}
+
 /// Releases up to `03f02289` accept these frames, so logs may contain them.
 #[test]
 fn an_lz4_frame_without_its_end_mark_is_refused_but_stays_readable() {
-    let frame = Codec::Lz4.compress(&sample(Codec::None)[HEADER_LEN..]);
-    let (blocks, _end_mark) = frame.split_at(frame.len() - 4);
-    let empty_block = [0, 0, 0, 0x80];
-    for end in [&[][..], &[0], &[0; 3], &empty_block, &[empty_block, [0; 4]].concat()] {
-        let bytes = forged(Codec::Lz4, &[blocks, end].concat(), |_| ());
-        let refusal = verify(bytes.clone(), &Limits::PRODUCE).unwrap_err();
-        assert!(matches!(refusal, RecordError::Decompression { codec: Codec::Lz4, .. }), "{end:?}: {refusal}");
-        assert_eq!(records(&bytes, &Limits::STORED).unwrap().map(Result::unwrap).count(), 3, "{end:?}");
-        assert!(verify(bytes, &Limits::STORED).is_ok(), "{end:?}");
+    use lz4_flex::frame::BlockSize::{Max4MB, Max64KB};
+    let mut frames = Vec::new();
+    for blocks in [lz4_blocks(Max64KB), lz4_blocks(Max4MB)] {
+        assert!(Codec::Lz4.decompress(&blocks[..blocks.len() - 1], &Limits::STORED).is_err(), "a block is cut");
+        let ends = [&[][..], &[0], &[0; 3], EMPTY_LZ4_BLOCKS[0], EMPTY_LZ4_BLOCKS[1]];
+        frames.extend(ends.map(|end| [&blocks, end].concat()));
     }
-    assert!(Codec::Lz4.decompress(&blocks[..blocks.len() - 1], &Limits::STORED).is_err(), "a block is cut");
+    // In a frame of small blocks, the releases read nothing after an empty block.
+    let more = [1, 0, 0, 0x80, b'x', 0, 0, 0, 0];
+    frames.extend(EMPTY_LZ4_BLOCKS.map(|empty| [&lz4_blocks(Max64KB), empty, &more].concat()));
+    for frame in frames {
+        let bytes = forged(Codec::Lz4, &frame, |_| ());
+        let refusal = verify(bytes.clone(), &Limits::PRODUCE).unwrap_err();
+        assert!(matches!(refusal, RecordError::Decompression { codec: Codec::Lz4, .. }), "{frame:?}: {refusal}");
+        assert_eq!(records(&bytes, &Limits::STORED).unwrap().map(Result::unwrap).count(), 3, "{frame:?}");
+        assert!(verify(bytes, &Limits::STORED).is_ok(), "{frame:?}");
+    }
+}
+
+#[test]
+fn an_lz4_frame_may_have_empty_blocks_before_its_end_mark() {
+    use lz4_flex::frame::BlockSize::{Max4MB, Max64KB};
+    for blocks in [lz4_blocks(Max64KB), lz4_blocks(Max4MB)] {
+        for empty in [EMPTY_LZ4_BLOCKS[0], EMPTY_LZ4_BLOCKS[1], &EMPTY_LZ4_BLOCKS.concat()] {
+            let bytes = forged(Codec::Lz4, &[&blocks, empty, &[0; 4]].concat(), |_| ());
+            assert_eq!(records(&bytes, &Limits::STORED).unwrap().map(Result::unwrap).count(), 3, "{empty:?}");
+            assert!(verify(bytes, &Limits::PRODUCE).is_ok(), "{empty:?}");
+        }
+    }
 }
 
 /// Without the optional fields, the header is the one that Kafka's Java client writes.

@@ -86,8 +86,8 @@ def check_a_quota(broker: brokers.Ailurus, receiver: Receiver) -> None:
 
 
 def check_no_repeats(broker: brokers.Ailurus, roots: list[Span]) -> None:
-    """Checks that each request has one span. Two requests can have equal spans, because their ends
-    are whole milliseconds, and a client begins each connection with the same request.
+    """Checks that no request has more than one span. Two requests can have equal spans, because
+    a client begins each connection with the same ones, and the ends are whole milliseconds.
     """
     reported = broker.ask("cluster", "slow-requests", "--sampled", "--count", 1000)["requests"]
     recorded = collections.Counter((it["api"], it["start_us"], it["duration_us"], it["shard"], it["correlation_id"]) for it in reported)
@@ -97,8 +97,8 @@ def check_no_repeats(broker: brokers.Ailurus, roots: list[Span]) -> None:
     )
     require(bool(exported & recorded), f"no span of {list(exported)} is among the requests {list(recorded)}")
     for request, count in exported.items():
-        # The broker keeps only its latest requests.
-        require(count <= max(1, recorded[request]), f"{request} was sent {count} times, and recorded {recorded[request]} times")
+        is_explained = request[0] in ("ApiVersions", "Metadata") and count <= recorded[request]
+        require(count == 1 or is_explained, f"{request} was sent {count} times, and recorded {recorded[request]} times")
 
 
 def main(options: Options) -> None:

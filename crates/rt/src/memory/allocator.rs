@@ -21,7 +21,8 @@ unsafe extern "C" {
 
 /// Corrects two defaults of mimalloc.
 ///
-/// - It multiplies the delay for free pages by four, which is too long for a small memory limit.
+/// - It keeps free pages four times as long as the configured delay. That is too long for a small
+///   memory limit.
 /// - With its feature `no_thp`, it disables huge pages for the whole process before `main` begins.
 ///   The slabs of [`super::dma`] need them.
 ///

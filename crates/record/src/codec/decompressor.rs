@@ -141,7 +141,7 @@ fn lz4_decoder(bytes: &[u8], needs_end_mark: bool) -> io::Result<CodecDecoder<'_
     if !lz4::has_small_blocks(bytes) {
         return in_steps();
     }
-    match lz4::EarlyEnd::find(bytes) {
+    match lz4::Lz4EarlyEnd::find(bytes) {
         None => Ok(CodecDecoder::Lz4(library(bytes))),
         Some(end) if !needs_end_mark => Ok(CodecDecoder::Lz4WithoutEndMark(library(end.blocks))),
         Some(end) if end.has_end_mark => in_steps(),

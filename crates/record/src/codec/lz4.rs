@@ -10,7 +10,7 @@
 //! because that is the maximum distance of a match. Frames with blocks of 64 KiB, which most
 //! clients write, are still decompressed by the library.
 //!
-//! The library refuses an empty block, or takes it for the end. [`EarlyEnd`] finds such frames.
+//! The library refuses an empty block, or takes it for the end. [`Lz4EarlyEnd`] finds such frames.
 
 use std::hash::Hasher;
 use std::io::{self, Read};
@@ -53,21 +53,21 @@ pub(super) fn need(bytes: &[u8]) -> DecoderBounds {
 }
 
 /// A frame whose content ends at an empty block, or with the input.
-pub(super) struct EarlyEnd<'a> {
+pub(super) struct Lz4EarlyEnd<'a> {
     /// The header and the blocks before that point.
     pub(super) blocks: &'a [u8],
     /// Whether only empty blocks and the end mark follow, which is valid.
     pub(super) has_end_mark: bool,
 }
 
-impl<'a> EarlyEnd<'a> {
+impl<'a> Lz4EarlyEnd<'a> {
     /// Returns `None` if the end mark or a damaged block comes first.
     pub(super) fn find(bytes: &'a [u8]) -> Option<Self> {
         let mut frame = Lz4Frame::read(bytes)?;
         loop {
             let blocks = &bytes[..bytes.len() - frame.rest.len()];
             if frame.is_cut() || frame.next_block().ok()??.is_empty() {
-                return Some(EarlyEnd { blocks, has_end_mark: frame.has_only_empty_blocks() });
+                return Some(Lz4EarlyEnd { blocks, has_end_mark: frame.has_only_empty_blocks() });
             }
         }
     }

@@ -298,8 +298,8 @@ const EMPTY_LZ4_BLOCKS: [&[u8]; 2] = [&[0, 0, 0, 0x80], &[1, 0, 0, 0, 0]];
 fn lz4_blocks(size: lz4_flex::frame::BlockSize) -> Vec<u8> {
     let info = lz4_flex::frame::FrameInfo::new().block_size(size);
     let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(info, Vec::new());
-    encoder.write_all(&sample(Codec::None)[HEADER_LEN..]).unwrap();
-    encoder.flush().unwrap();
+    encoder.write_all(&sample(Codec::None)[HEADER_LEN..]).expect("memory takes the bytes");
+    encoder.flush().expect("memory takes the bytes");
     encoder.into_inner()
 }
 

@@ -303,7 +303,8 @@ fn lz4_blocks(size: lz4_flex::frame::BlockSize) -> Vec<u8> {
     encoder.into_inner()
 }
 
-/// Releases up to `03f02289` accept these frames, so logs may contain them.
+/// Logs may contain these frames. Releases up to `03f02289` accept those with small blocks, and
+/// `1c7a6f1d` also those with large blocks.
 #[test]
 fn an_lz4_frame_without_its_end_mark_is_refused_but_stays_readable() {
     use lz4_flex::frame::BlockSize::{Max4MB, Max64KB};

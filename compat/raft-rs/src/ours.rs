@@ -89,11 +89,6 @@ impl Ours {
         }
     }
 
-    /// Returns the last entry.
-    pub fn last(&self) -> EntryId {
-        self.raft.log().last()
-    }
-
     /// Appends an entry of a client.
     pub fn propose(&mut self, now: u64, content: u64) -> Vec<RaftAction> {
         let term = self.raft.leads_in().expect("only a leader takes entries");

@@ -1,4 +1,4 @@
-"""The variables of Kafka's images."""
+"""The variables of Kafka's images, and the name server of a broker's machine."""
 
 import typing
 
@@ -15,3 +15,8 @@ def prepare(out: typing.TextIO) -> None:
 @suite("environments", "the variables of Compose files for Kafka's images, with a client (Linux, as root)", prepare)
 def environments(options: Options, out: typing.TextIO) -> None:
     options.call(out, "environments.all_environments:main", python=tools.python(out), timeout=600)
+
+
+@suite("name-server", "a start tells a failed name server from a wrong host name (Linux, as root)", prepare)
+def name_server(options: Options, out: typing.TextIO) -> None:
+    options.call(out, "environments.name_server:main", prefix=["unshare", "--net", "--mount"], timeout=600)

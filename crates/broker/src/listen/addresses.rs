@@ -4,7 +4,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use ailurus_client::address;
+use ailurus_client::{ClientError, address};
 use ailurus_rt as rt;
 
 use crate::error::StartError;
@@ -19,6 +19,8 @@ pub const PORT_WAIT: Duration = Duration::from_secs(5);
 const RESOLVE_PAUSE: Duration = Duration::from_millis(500);
 /// The interval at which a host name that does not resolve is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(15);
+/// The messages of glibc and musl for `EAI_AGAIN`. The standard library does not pass the code on.
+const NAME_SERVER_FAILED: [&str; 2] = ["Temporary failure in name resolution", "Try again"];
 
 /// Reserves an address without listening on it yet. If the port is in use, waits up to
 /// `time_max` for it.
@@ -51,9 +53,19 @@ pub(crate) fn everywhere_without_ipv6(port: u16) -> SocketAddr {
 
 /// Resolves a host name from a setting.
 pub(crate) async fn first_address(setting: &str, host: &str, port: u16) -> Result<SocketAddr, StartError> {
-    let found = address::resolve(host, port).await;
-    let found = found.map_err(|error| StartError::settings(format!("{setting}: {error}")))?;
+    let found = address::resolve(host, port).await.map_err(|error| unresolved(setting, &error))?;
     found.first().copied().ok_or_else(|| StartError::settings(format!("{setting}: {host} has no address")))
+}
+
+/// Returns the error for a failed lookup. A failure of the name server is not a wrong setting,
+/// because a later start can succeed.
+fn unresolved(setting: &str, error: &ClientError) -> StartError {
+    let sentence = format!("{setting}: {error}");
+    if NAME_SERVER_FAILED.iter().any(|text| sentence.ends_with(text)) {
+        StartError::new(rt::Fatal::System, sentence).hint("check the name server, or use an IP address")
+    } else {
+        StartError::settings(sentence)
+    }
 }
 
 /// Waits until a host name resolves. The name of a new machine or container may be published only
@@ -76,4 +88,22 @@ pub(crate) async fn until_resolved(setting: &str, host: &str, port: u16) -> Sock
 /// connect to.
 pub fn is_nowhere(host: &str) -> bool {
     host.parse::<IpAddr>().is_ok_and(|ip| ip.is_unspecified())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_of_the_name_server_is_no_wrong_setting() {
+        for (text, expected) in [
+            ("Temporary failure in name resolution", rt::Fatal::System),
+            ("Try again", rt::Fatal::System),
+            ("Name or service not known", rt::Fatal::Config),
+            ("Name does not resolve", rt::Fatal::Config),
+        ] {
+            let error = ClientError::Address(format!("failed to lookup address information: {text}"));
+            assert_eq!(unresolved("listeners", &error).reason(), expected, "{text}");
+        }
+    }
 }

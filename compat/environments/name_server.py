@@ -18,7 +18,7 @@ from driver.options import Options
 from .compose_network import shell
 
 HOST = "broker.example."
-FLAGS = ["--kafka-addr", "--admin-addr", "--registry-addr", "--proxy-addr"]
+FLAGS = ["--kafka-addr", "--admin-addr", "--registry-addr", "--proxy-addr", "--iceberg-addr"]
 #: The response codes of RFC 1035.
 SERVER_FAILURE, NAME_ERROR, REFUSED = 2, 3, 5
 #: The state of the name server, its response code, and the exit code of the broker.
@@ -28,11 +28,15 @@ CASES = [
     ("refuses", REFUSED, 71),
     ("does not know the name", NAME_ERROR, 64),
 ]
+NSCD = pathlib.Path("/run/nscd")
 SECONDS = 60
 
 
 def main(options: Options) -> None:
     shell("ip", "link", "set", "lo", "up")
+    # The C library would ask the machine's cache of names, whose socket is in this folder.
+    if NSCD.exists():
+        shell("mount", "-t", "tmpfs", "nscd", NSCD)
     with tempfile.TemporaryDirectory(prefix="compat-name-server-") as name:
         folder = pathlib.Path(name)
         for file, text in (("resolv.conf", "nameserver 127.0.0.1\n"), ("nsswitch.conf", "hosts: dns\n")):
@@ -49,7 +53,7 @@ def main(options: Options) -> None:
 
 
 def start(program: pathlib.Path, data: pathlib.Path, flag: str) -> subprocess.CompletedProcess[str]:
-    """Runs a single broker whose address for `flag` is HOST, until it ends."""
+    """Runs a single broker until it ends. Its address for `flag` has the host HOST."""
     words = [str(program), "start", "--shards", "1", "--data-dir", str(data), flag, f"{HOST}:9000"]
     return subprocess.run(words, capture_output=True, text=True, timeout=SECONDS, check=False)
 

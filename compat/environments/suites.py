@@ -17,6 +17,6 @@ def environments(options: Options, out: typing.TextIO) -> None:
     options.call(out, "environments.all_environments:main", python=tools.python(out), timeout=600)
 
 
-@suite("name-server", "a start tells a failed name server from a wrong host name (Linux, as root)", prepare)
+@suite("name-server", "a start distinguishes a failed name server from a wrong host name (Linux, as root)", prepare)
 def name_server(options: Options, out: typing.TextIO) -> None:
     options.call(out, "environments.name_server:main", prefix=["unshare", "--net", "--mount"], timeout=600)

@@ -24,10 +24,13 @@ class Topics:
     names: list[str]
     #: The partitions of all of them together.
     partitions: int
+    #: Whether retention deletes records within a window.
+    has_retention: bool = False
 
 
 def build(log: typing.TextIO) -> None:
-    """Builds the client."""
+    """Tests and builds the client."""
+    tools.run(log, "go", "test", "./ordinary", cwd=tools.ROOT / "bench" / "franz")
     tools.run(log, "go", "build", "-o", CLIENT, "./ordinary", cwd=tools.ROOT / "bench" / "franz")
 
 
@@ -38,7 +41,7 @@ def cpu_seconds(subject: Subject) -> float:
 
 def produce(subject: Subject, topics: Topics, first: float, steady: float, *flags: str, at_begin: Callable[[], None] = lambda: None) -> Values:
     """Runs the ordinary load for `first` and then `steady` seconds."""
-    return _run(subject, topics, ["produce", f"-first={first}s", f"-steady={steady}s", *flags], at_begin)
+    return _run(subject, topics, ["produce", f"-first={first}s", f"-steady={steady}s", f"-retention={topics.has_retention}", *flags], at_begin)
 
 
 def consume(subject: Subject, topics: Topics, records: int) -> Values:

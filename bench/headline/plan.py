@@ -165,7 +165,7 @@ class Plan:
             observe.create(Cluster(subject.processes), name, partitions // len(names), settings, subject.setup.brokers)
             if subject.setup.brokers == 1:
                 wire.wait_for_ends(subject.address, name, partitions // len(names), 180)
-        return Topics(names, partitions)
+        return Topics(names, partitions, "retention.bytes" in (settings or {}))
 
     @contextlib.contextmanager
     def topics(self, subject: Subject, partitions: int, settings: dict[str, str] | None = None) -> Iterator[Topics]:

@@ -2,10 +2,12 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -45,7 +47,7 @@ func join(within context.Context, with options, fail context.CancelCauseFunc) (*
 		return nil, err
 	}
 	joined := &member{client: client}
-	go joined.poll(within, fail)
+	go joined.poll(within, with, fail)
 	select {
 	case <-isComplete:
 		return joined, nil
@@ -54,14 +56,29 @@ func join(within context.Context, with options, fail context.CancelCauseFunc) (*
 	}
 }
 
-func (m *member) poll(within context.Context, fail context.CancelCauseFunc) {
+func (m *member) poll(within context.Context, with options, fail context.CancelCauseFunc) {
 	for within.Err() == nil {
 		fetches := m.client.PollFetches(within)
-		if err := fetches.Err(); err != nil {
+		if err := failure(fetches, with); err != nil {
 			fail(fmt.Errorf("a fetch failed: %w", err))
 		}
 		fetches.EachRecord(m.add)
 	}
+}
+
+// failure returns the first error that ends the run, or nil.
+//
+// Retention can overtake a consumer whose lag has no bound. franz-go then goes on at the start of
+// the log. If that start is deleted several times in a row before it is fetched, franz-go also
+// reports the error.
+func failure(fetches kgo.Fetches, with options) error {
+	mayBeOvertaken := with.hasRetention && with.rate == 0 && with.lag == 0
+	for _, failed := range fetches.Errors() {
+		if !mayBeOvertaken || !errors.Is(failed.Err, kerr.OffsetOutOfRange) {
+			return failed.Err
+		}
+	}
+	return nil
 }
 
 // await waits until the member has read this number of records.

@@ -36,7 +36,7 @@ fn the_third_level_has_the_versions_of_its_release() {
     }
 }
 
-/// Release 0.2.0 can store this many more names than its predecessor.
+/// Release 0.2.0 adds this many settings that can be stored.
 #[test]
 fn no_setting_is_added_to_the_third_level() {
     let all = registry::topic_settings().chain(registry::broker_settings());

@@ -7,7 +7,7 @@
 //!   what must not be left in the code.
 //! - [`documents`]: whether the things that the pages refer to exist.
 //! - [`formats`]: whether each type that is stored or sent to other brokers has its format level.
-//! - [`levels`]: whether the released format levels are unchanged.
+//! - [`levels`]: whether the closed format levels from 3 on are unchanged.
 //! - [`licences`]: whether the dependencies may be distributed (`deny.toml`).
 #![allow(clippy::disallowed_methods, reason = "a test of the repository: its disk is the developer's")]
 

@@ -21,10 +21,10 @@ const START_MAX: Duration = Duration::from_secs(120);
 const SETTLING: Duration = Duration::from_secs(5);
 /// The time for which the traffic of a phase is counted.
 const WINDOW: Duration = Duration::from_secs(4);
-/// The most packets per second and partition: twice those of an idle cluster. A packet per round
-/// between all pairs of shards would be more than 40 times this limit with 768 partitions.
+/// The most packets per second and partition: about nine times those of the busiest phase. A packet
+/// per round between all pairs of shards would be more than 40 times this limit with 768 partitions.
 const PACKETS_MAX: f64 = 100.0;
-/// The most bytes per second and partition: about twice those of an idle cluster.
+/// The most bytes per second and partition: about four times those of the busiest phase.
 const BYTES_MAX: f64 = 6000.0;
 
 /// Performs the run of a seed with this number of partitions.

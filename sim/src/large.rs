@@ -21,8 +21,8 @@ const START_MAX: Duration = Duration::from_secs(120);
 const SETTLING: Duration = Duration::from_secs(5);
 /// The time for which the traffic of a phase is counted.
 const WINDOW: Duration = Duration::from_secs(4);
-/// The most packets per second and partition: about nine times those of the busiest phase. A packet
-/// per round between all pairs of shards would be more than 40 times this limit with 768 partitions.
+/// The most packets per second and partition: about nine times those of the busiest phase. With 768
+/// partitions, a packet per round between all pairs of shards would be over 40 times this limit.
 const PACKETS_MAX: f64 = 100.0;
 /// The most bytes per second and partition: about four times those of the busiest phase.
 const BYTES_MAX: f64 = 6000.0;
